@@ -38,7 +38,7 @@ internal enum ServiceMarks : ushort
     /// <summary>It restarts its program for a change, and has no health check.</summary>
     LacksCheck = 512,
 
-    /// <summary>Its last check has failed, after its trial. That is not blamed on the records.</summary>
+    /// <summary>Its last check has failed, after its trial or late in its start. The records are not blamed.</summary>
     IsUnhealthy = 1024,
 
     /// <summary>It has served with the records for as long as the first trial of a change lasts.</summary>

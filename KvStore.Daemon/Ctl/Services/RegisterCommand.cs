@@ -29,6 +29,12 @@ internal sealed class RegisterCommand : CtlCommand
         AddOptions(_ttl, _check, _keyBase64, _valueBase64);
     }
 
+    /// <summary>Returns how much longer a command needs to stop because it has a `kvctl register` in it.</summary>
+    public static TimeSpan DelayOf(ChildCommand command) =>
+        command.Words.SkipWhile(word => Path.GetFileName(word) != "kvctl").Contains("register")
+            ? s_deletionLimit + s_drainTime
+            : TimeSpan.Zero;
+
     public override string ChildUsage => ChildCommand.Usage;
 
     public override string Details =>

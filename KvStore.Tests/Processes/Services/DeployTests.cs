@@ -67,6 +67,16 @@ internal sealed class DeployTests : RollingFixture
     }
 
     [Test]
+    public void A_repair_does_not_wait_for_the_start_that_it_repairs()
+    {
+        Instance("exec", "--env", Env, "--restart-on-change", "--trial", "1s", "--check", "[ $A = 2 ]",
+            "--", "sleep", "600");
+        Shows("it may still be starting");
+        var run = Deploy("A=2").End();
+        (run.ExitCode, run.Error.Contains("before the change")).ShouldBe((0, false), $"{run}");
+    }
+
+    [Test]
     public void A_deploy_waits_for_a_start_names_the_risks_and_logs_each_event()
     {
         Exec(0, "--no-rolling").Prints("1\n");

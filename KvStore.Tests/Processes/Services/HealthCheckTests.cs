@@ -86,6 +86,19 @@ internal sealed class HealthCheckTests : ServiceFixture
     }
 
     [Test]
+    public void The_wait_of_register_is_no_part_of_the_stop_timeout_above_it()
+    {
+        Run("put", $"{Prefix}env/A", "1").ExitCode.ShouldBe(0);
+        using var service = Start(
+            "exec", "--env", $"{Prefix}env/", "--restart-on-change", "--stop-timeout", "2s", "--",
+            "kvctl", "register", Key, "up", "--",
+            "sh", "-c", "trap 'echo flushed; exit' TERM; echo $A; sleep 600 & wait");
+        service.Prints("1\n");
+        Run("put", $"{Prefix}env/A", "2").ExitCode.ShouldBe(0);
+        service.Prints("2\n").Out.ShouldBe("1\nflushed\n2\n");
+    }
+
+    [Test]
     public void A_record_exists_while_the_check_succeeds_and_until_the_stop_begins()
     {
         using var service = Start(

@@ -11,7 +11,7 @@ internal static class RollingBugs
     private const string Record = "KvStore.Daemon/Ctl/Shared/Rollouts/TurnRecord.cs";
     private const string Choice = "KvStore.Daemon/Ctl/Services/Exec/ValueChoice.cs";
 
-    private const string IsDone = "IsDone && RunsWith(Latest) && IsCurrent";
+    private const string IsDone = "IsDone && (RunsWith(Latest) || Yields) && IsCurrent";
     private const string MayStop = "_isGranted && need == TurnNeed.Take";
     private const string Deletes = "_need == TurnNeed.Release && IsOwn";
     private const string Inherits = "holder.Precedes(self)";
@@ -44,7 +44,7 @@ internal static class RollingBugs
         Told("copy-left-without-turn", OneDown, Choice, "mayRestart && WantsRestart",
             "(mayRestart || _run is { Before: null, Values.IsWatched: false }) && WantsRestart"),
         Told("turn-ends-after-short-trial", OneDown, Choice,
-            "_run!.HadGoodValues || _run.IsProvenElsewhere || HasLasted", "_run is not null"),
+            "!_run!.MayInherit || _run.IsProvenElsewhere || HasLasted", "_run is not null"),
         Told("stop-without-reading", OneDown, Turn, "if (isApplied && _writing == WriteKind.Put) return true;",
             "if (isApplied && _writing == WriteKind.Put) { OnRead(true, now); return false; }"),
         Told("one-crash-rejects", Arrives, "KvStore.Daemon/Ctl/Services/Exec/Attempts.cs", "isCrash ? 0 : Allowed",

@@ -31,7 +31,7 @@ internal static class TrialBugs
             "(Saved, _run.HasSaved) = (Saved is null ? null : good, Saved is not null);"),
         Told("redirect-is-health", "only a 2xx passes a check", $"{Services}/Checks/HttpCheck.cs",
             "response.IsSuccessStatusCode", "(int)response.StatusCode < 400", nameof(HttpCheckTests)),
-        Told("start-counts-as-trial", OnlyOne, Trial, "(Phase, _since) = (RunPhase.Trial, now);",
+        Told("start-counts-as-trial", OnlyOne, Trial, "(Phase, Since) = (RunPhase.Trial, now);",
             "Phase = RunPhase.Trial;"),
         Told("trial-ends-without-check", OnlyOne, Trial, "_checks is null && Served >= Length", "Served >= Length"),
         Told("slow-start-fails", Good, Choice, "(Margin * StartTime) ?? (UnknownStartTrials * trial)",
@@ -49,6 +49,8 @@ internal static class TrialBugs
         Told("each-trial-is-long", Good, Choice, "others.HaveLastedWith(digests)", "digests is null"),
         Told("late-crash-is-final", Recovers, Choice, "_run!.Trial.Served < s_probation",
             "_run!.Trial.Served < TimeSpan.Zero"),
+        Told("busy-prefix-starves", "changes reach all instances", Choice,
+            "others?.AwaitTurn == true", "others is null"),
     ];
 
     private static PlantedBug Told(

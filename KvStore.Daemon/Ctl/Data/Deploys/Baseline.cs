@@ -13,6 +13,7 @@ internal sealed record Baseline(RolloutVerdict Verdict, RolloutGoal Goal)
         {
             var isMoving = Unbroken.Any(row => row.State == ServiceState.Trial
                 ? !row.Report.Has(ServiceMarks.IsStandby)
+                    && (row.Report.Has(ServiceMarks.HasPassed) || !row.Report.Has(ServiceMarks.IsUnhealthy))
                 : row.State != row.Report.State || row.Report.Reason == ServiceStanding.Starting);
             var isHalted = Verdict.Services.Any(row => row.Report.Has(ServiceMarks.HasTurn)
                 && row.Problem != RolloutProblem.Pending && !row.IsConfirmed);

@@ -167,7 +167,8 @@ internal sealed class ExecCommand : CtlCommand
             Turn = turn,
             Check = HealthCheck.Of(parse.GetValue(_check), context),
             Socket = socket,
-            StopTimeout = parse.GetValue(_stopTimeout) ?? ChildOptions.UsualStopTimeout,
+            StopTimeout = (parse.GetValue(_stopTimeout) ?? ChildOptions.UsualStopTimeout)
+                + RegisterCommand.DelayOf(command),
         };
         return (await restarter.RunAsync()).OwnCode;
     }

@@ -84,6 +84,7 @@ internal sealed class Restarter(
     private async Task<ChildExit> EndAsync(ChildExit exit, Ending ending)
     {
         if (ending.State is not { } state) return exit;
+        if (ending.EndsTurn && Turn is not null) await Turn.ReleaseAsync();
         if (state == ServiceState.Stopped) supply.Fallback?.ForgetCommand();
         else if (!exit.IsFailure) Say($"{_name} {exit} in its trial, which counts as a failure");
         Report();

@@ -36,15 +36,15 @@ internal sealed class Trial(TimeSpan usual, TimeSpan? startLimit)
 
     private CheckSeries? _checks;
 
-    /// <summary>When the wait for the lock, the start or the trial began.</summary>
-    private TimeSpan _since;
-
     private TimeSpan _healthyAt;
 
     /// <summary>When the last check began. One that times out may have begun before the command was ready.</summary>
     private TimeSpan _checkedAt;
 
     public RunPhase Phase { get; private set; }
+
+    /// <summary>When the wait for the lock, the start or the trial began.</summary>
+    public TimeSpan Since { get; private set; }
 
     /// <summary>How long the command must serve to pass.</summary>
     public required TimeSpan Length { get; set; }
@@ -70,9 +70,9 @@ internal sealed class Trial(TimeSpan usual, TimeSpan? startLimit)
 
     /// <summary>When <see cref="Advance"/> or <see cref="TakeCheck"/> has work, or null.</summary>
     public TimeSpan? Due => IsOver ? null
-        : Phase == RunPhase.AwaitingLock ? _since + usual
+        : Phase == RunPhase.AwaitingLock ? Since + usual
         : IsChecked ? _checks!.Due
-        : Phase == RunPhase.Trial ? _since + Length
+        : Phase == RunPhase.Trial ? Since + Length
         : null;
 
     private bool IsChecked => _checks is not null && Phase >= RunPhase.Starting && !IsOver;
@@ -84,7 +84,7 @@ internal sealed class Trial(TimeSpan usual, TimeSpan? startLimit)
     {
         // A check at once could still see what the previous run has left.
         if (startLimit is not null) _checks ??= new CheckSeries(now + (usual < s_trialPause ? usual : s_trialPause));
-        (Phase, _since, _healthyAt) = (_checks is null ? RunPhase.Trial : RunPhase.Starting, now, now);
+        (Phase, Since, _healthyAt) = (_checks is null ? RunPhase.Trial : RunPhase.Starting, now, now);
     }
 
     /// <summary>Says which lock the command uses, if any. A command that waits for it proves nothing.</summary>
@@ -93,15 +93,15 @@ internal sealed class Trial(TimeSpan usual, TimeSpan? startLimit)
         if (IsOver || Phase is RunPhase.Launching or RunPhase.Passed) return;
         Lock = use;
         var (waits, hasWaited) = (use is { IsWaiting: true }, Phase < RunPhase.Starting);
-        if (waits && !hasWaited) (Phase, _since, Served, StartTime) = (RunPhase.AwaitingLock, now, default, null);
+        if (waits && !hasWaited) (Phase, Since, Served, StartTime) = (RunPhase.AwaitingLock, now, default, null);
         else if (hasWaited && !waits) Begin(now);
     }
 
     public void Advance(TimeSpan now)
     {
         if (IsOver) return;
-        if (Phase is RunPhase.Trial or RunPhase.Passed) Served = now - _since;
-        if (Phase == RunPhase.AwaitingLock && now - _since >= usual) Phase = RunPhase.Standby;
+        if (Phase is RunPhase.Trial or RunPhase.Passed) Served = now - Since;
+        if (Phase == RunPhase.AwaitingLock && now - Since >= usual) Phase = RunPhase.Standby;
         if (Phase == RunPhase.Trial && _checks is null && Served >= Length) Phase = RunPhase.Passed;
     }
 
@@ -128,9 +128,9 @@ internal sealed class Trial(TimeSpan usual, TimeSpan? startLimit)
 
     private void OnHealthy(TimeSpan now)
     {
-        StartTime ??= now - _since;
-        if (Phase is RunPhase.Starting or RunPhase.Failed) (Phase, _since) = (RunPhase.Trial, now);
-        (_healthyAt, Served) = (now, now - _since);
+        StartTime ??= now - Since;
+        if (Phase is RunPhase.Starting or RunPhase.Failed) (Phase, Since) = (RunPhase.Trial, now);
+        (_healthyAt, Served) = (now, now - Since);
         if (Served >= Length) Phase = RunPhase.Passed;
     }
 }

@@ -8,7 +8,11 @@ namespace KvStore.Daemon.Ctl.Services.Exec;
 
 /// <summary>How kvctl ends after its command.</summary>
 /// <param name="State">What it reports, unless that is null.</param>
-internal sealed record Ending(ServiceState? State, string Reason);
+internal sealed record Ending(ServiceState? State, string Reason)
+{
+    /// <summary>Whether the command has worked with the latest values, and ends too soon for a long trial.</summary>
+    public bool EndsTurn { get; init; }
+}
 
 /// <summary>
 /// Decides which values a command runs with and when, and which count as good. It has no I/O, and takes the time as a
@@ -25,10 +29,18 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
     /// <summary>Without an earlier start to go by, a start may take so many trials.</summary>
     private const int UnknownStartTrials = 30;
 
+    private const int InterruptionsToYield = 2;
+
     /// <summary>For this long after the beginning of its trial, a change is blamed for a crash.</summary>
     private static readonly TimeSpan s_probation = TimeSpan.FromMinutes(1);
 
     private static readonly TimeSpan s_standbyPause = TimeSpan.FromSeconds(2);
+
+    /// <summary>How long a holder that <see cref="Yields"/> leaves the free turn to the others.</summary>
+    private static readonly TimeSpan s_headStart = TimeSpan.FromSeconds(3);
+
+    /// <summary>A start gets this much longer than a trial, for its last two checks.</summary>
+    private static readonly TimeSpan s_startGrace = TimeSpan.FromSeconds(2);
 
     private Offer _offer = new(Values: null, IsStale: true);
     private Attempts _attempts = new(jitter);
@@ -39,6 +51,12 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
 
     /// <summary>The last values with which this command line has passed a trial, or null.</summary>
     private ValueSet? _passed;
+
+    /// <summary>The longest time for which the command has served in this process.</summary>
+    private TimeSpan _longestRun;
+
+    /// <summary>How many trials in a row a further change has cut short.</summary>
+    private int _interruptions;
 
     private bool _hasReturned;
     private TimeSpan _now;
@@ -69,19 +87,19 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
     public bool IsPausing => _attempts.AwaitsSecond && _run is { Trial.IsOver: true } && RunsWith(Saved);
 
     /// <summary>Whether time or a lock can still change the verdict on this run.</summary>
-    public bool IsInTrial => _run is { Trial.IsOver: false } && (!HasLasted || IsOnProbation);
+    public bool IsInTrial => _run is { Trial.IsOver: false } && (!HasLasted || IsOnProbation || Yields);
 
     /// <summary>When <see cref="Advance"/> or <see cref="TakeCheck"/> has work, or null.</summary>
     public TimeSpan? Due => ((TimeSpan?[])[_run?.Trial.Due, _attempts.Due]).Min();
 
     /// <summary>Whether the command runs, and should have other variables.</summary>
-    public bool WantsRestart => _run is { Trial.IsOver: false } && !MustStop && !RunsWith(Wanted);
+    public bool WantsRestart => _run is { Trial.IsOver: false } && !MustStop && !RunsWith(Wanted) && !Yields;
 
     /// <summary>Whether the next run can have the saved values, and leave other ones to its turn.</summary>
     public bool MayDefer => Saved?.HasVariablesOf(Wanted) == false && !RunsWith(Saved);
 
     public TurnNeed TurnNeed => WantsRestart ? (_offer.IsStale ? TurnNeed.Later : TurnNeed.Take)
-        : IsDone && RunsWith(Latest) && IsCurrent ? TurnNeed.Release
+        : IsDone && (RunsWith(Latest) || Yields) && IsCurrent ? TurnNeed.Release
         : TurnNeed.Keep;
 
     public bool HasPassed => _run?.Trial.Phase == RunPhase.Passed;
@@ -98,16 +116,26 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
     private RunPhase? LivePhase => _run is { Trial: { IsOver: false } live } ? live.Phase : null;
 
     /// <summary>
-    /// Whether the next instance may follow. A standby may never get its lock. A start without a copy has the short
-    /// trial, but may have inherited the turn of a change.
+    /// Whether the next instance may follow. A standby may never get its lock. A start has the short trial,
+    /// but may have inherited the turn of a change.
     /// </summary>
     private bool IsDone => LivePhase == RunPhase.Standby
-        || (LivePhase == RunPhase.Passed && (_run!.HadGoodValues || _run.IsProvenElsewhere || HasLasted));
+        || (LivePhase == RunPhase.Passed && (!_run!.MayInherit || _run.IsProvenElsewhere || HasLasted));
 
     private bool HasLasted => HasPassed && _run!.Trial.Served >= Margin * trial;
 
     private bool IsOnProbation =>
         !HasPassed || (_run!.Trial.Served < s_probation && (HasOtherValues || _previous is not null));
+
+    private bool MayHaveFinished => _run!.Trial.Served is var served && served >= trial && served > TimeSpan.Zero
+        && 2 * served > _run.LongestBefore;
+
+    /// <summary>
+    /// Whether it ignores newer values, ends its trial, and lets another instance take the turn. Frequent changes would
+    /// otherwise reach only this one.
+    /// </summary>
+    private bool Yields => _run is { HasWaiters: true } && !(_now > _run.PassedAt + s_headStart)
+        && LivePhase is RunPhase.Starting or RunPhase.Trial or RunPhase.Passed;
 
     /// <summary>A command that fails its checks does not serve, so its stop needs no turn.</summary>
     private bool MustStop => _run?.Trial.Phase == RunPhase.Failed && HasOtherValues;
@@ -124,11 +152,11 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
     }
 
     /// <summary>
-    /// Whether an end of the command is a failure. A clean exit on probation is one if this command line has passed a
-    /// trial with other values. Any other command may be a job, which must not be repeated.
+    /// Whether an end of the command is a failure. A clean exit on probation is one only if other values kept the
+    /// command running. It may be a job, which must not be repeated, or a worker that ends after some time.
     /// </summary>
-    public bool IsFailure(ChildExit exit) =>
-        exit.IsFailure || (_run is { IsService: true, IsStopped: false } && IsOnProbation && !exit.FollowsSignal);
+    public bool IsFailure(ChildExit exit) => exit.IsFailure
+        || (_run is { IsService: true, IsStopped: false } && IsOnProbation && !exit.FollowsSignal && !MayHaveFinished);
 
     /// <param name="isProven">Whether this command line has passed a trial with them.</param>
     public void OnLoaded(ValueSet saved, bool isProven = false, TimeSpan? startTime = null) =>
@@ -181,7 +209,7 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
             ?? throw new InvalidOperationException("the command has no values");
         var isChange = (Saved ?? _run?.Values)?.HasVariablesOf(values) == false
             && !values.HasVariablesOf(_previous?.Values);
-        var startLimit = Longer(trial, (Margin * StartTime) ?? (UnknownStartTrials * trial));
+        var startLimit = Longer(trial + s_startGrace, (Margin * StartTime) ?? (UnknownStartTrials * trial));
 
         // A second attempt must outlast the first.
         var least = trial + (values.HasVariablesOf(Latest) ? _attempts.Last?.Served ?? default : default);
@@ -189,7 +217,8 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
         _run = new Run(new Trial(trial, HasCheck ? startLimit : null) { Length = length }, _run?.Values, least)
         {
             Values = values,
-            HadGoodValues = Saved is not null,
+            MayInherit = Saved is null || (_run is null && !isChange),
+            LongestBefore = _longestRun = Longer(_longestRun, _run?.Trial.Served ?? default),
             IsService = _attempts.Last is not null || _passed?.HasVariablesOf(values) == false,
         };
         return values;
@@ -208,7 +237,8 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
         _attempts.Advance(now);
         if (now >= _previous?.Until && _run is { Trial.IsOver: false }) _previous = null;
         if (LivePhase != RunPhase.Passed) return;
-        _passed = _run!.Values;
+        (_passed, _interruptions) = (_run!.Values, 0);
+        _run.PassedAt ??= now;
         if (RunsWith(Latest)) _attempts.OnPassed();
         else if (RunsWith(Saved)) _attempts.HasCopyFailed = false;
     }
@@ -226,10 +256,10 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
     /// <returns>Whether to ask now what the other instances report. <see cref="OnOthers"/> takes the answer.</returns>
     public bool TakeQuestion()
     {
-        if (_run is not { IsProvenElsewhere: false } run || !RunsWith(Latest) || !IsCurrent || _now < run.AsksAt)
-            return false;
-        var isLong = TakesTurns && LivePhase == RunPhase.Trial && run.Trial.Length > run.LeastLength;
-        if (LivePhase != RunPhase.Standby && !(isLong && 2 * run.Trial.Served >= trial)) return false;
+        if (_run is not { IsProvenElsewhere: false } run || _offer.IsStale || _now < run.AsksAt) return false;
+        var isLong = LivePhase == RunPhase.Trial && run.Trial.Length > run.LeastLength && 2 * run.Trial.Served >= trial;
+        var mayYield = LivePhase >= RunPhase.Starting && _interruptions >= InterruptionsToYield;
+        if (LivePhase != RunPhase.Standby && !(TakesTurns && (isLong || mayYield))) return false;
         run.AsksAt = TimeSpan.MaxValue;
         return true;
     }
@@ -239,6 +269,7 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
     {
         var (run, isStandby) = (_run!, LivePhase == RunPhase.Standby);
         if (isStandby) run.AsksAt = _now + s_standbyPause;
+        run.HasWaiters = _interruptions >= InterruptionsToYield && others?.AwaitTurn == true;
         if (others is null || !RunsWith(Latest) || Latest!.Digests is not { } digests) return;
         run.IsProvenElsewhere = isStandby ? others.HasHolderProven(digests) : others.HaveLastedWith(digests);
         if (run.IsProvenElsewhere) run.Trial.Length = run.LeastLength;
@@ -271,6 +302,7 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
     {
         if (LivePhase is null || !(MustStop || (mayRestart && WantsRestart))) return null;
         _run!.IsStopped = true;
+        if (!HasPassed) _interruptions++;
         OnStopping();
         return MustStop
             ? $"stopping {name}, because {_run.Trial.Failure}"
@@ -286,13 +318,20 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
         OnStopping();
         var (run, isCrash) = (_run!, !_run!.IsStopped);
         if (!isCrash && !MustStop) return null;
+        _interruptions = 0;
         if (IsPausing && (exit.IsFailure || !exit.FollowsSignal))
         {
             _attempts.HasCopyFailed = true;
             return null;
         }
 
-        if (isCrash && !IsFailure(exit)) return new(exit.FollowsSignal ? null : ServiceState.Stopped, exit.Brief);
+        if (isCrash && !IsFailure(exit))
+        {
+            return exit.FollowsSignal
+                ? new(State: null, exit.Brief)
+                : new(ServiceState.Stopped, exit.Brief) { EndsTurn = MayHaveFinished && RunsWith(Latest) && IsCurrent };
+        }
+
         if (!IsOnProbation) return new(ServiceState.Exited, exit.Brief);
         if (RunsWith(Saved) && _previous is var (good, _))
             (Saved, _passed, _previous, _hasReturned) = (good, good, null, true);
@@ -345,6 +384,8 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
             ? (ServiceState.Current, $"{awaited}", ServiceMarks.IsStandby)
             : (ServiceState.Trial, "standby: no holder of its lock has proven these values", ServiceMarks.IsStandby),
         { Phase: RunPhase.Failed } when !MustStop => (ServiceState.Rejected, WithChange(run.Trial.Failure), default),
+        { Phase: RunPhase.Starting, Symptom: { } symptom } when StartTime is null && IsLate(run) =>
+            (ServiceState.Trial, $"it may still be starting; {symptom}", ServiceMarks.IsUnhealthy),
         var other => (ServiceState.Trial, failure ?? other.Phase switch
         {
             RunPhase.AwaitingLock => "it waits for a lock",
@@ -353,6 +394,9 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
             _ => "",
         }, default),
     };
+
+    /// <summary>A deploy does not wait longer for an unknown start, because it may be the repair.</summary>
+    private bool IsLate(Run run) => _now - run.Trial.Since >= Margin * trial;
 
     /// <summary>Names a change only if that was still in its trial.</summary>
     private string WithChange(string failure) => HasPassed || _run!.Before is null || RunsWith(_run.Before)
@@ -376,10 +420,19 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
     {
         public required ValueSet Values { get; set; }
 
-        public required bool HadGoodValues { get; init; }
+        /// <summary>Whether its values may be a change that an earlier process had begun to try.</summary>
+        public required bool MayInherit { get; init; }
 
         /// <summary>Whether the command is known to keep running with other values.</summary>
         public required bool IsService { get; init; }
+
+        /// <summary>The longest time for which an earlier run has served.</summary>
+        public required TimeSpan LongestBefore { get; init; }
+
+        public TimeSpan? PassedAt { get; set; }
+
+        /// <summary>Whether other instances wait for the turn, while changes keep interrupting this one.</summary>
+        public bool HasWaiters { get; set; }
 
         /// <summary>Whether kvctl has stopped it.</summary>
         public bool IsStopped { get; set; }

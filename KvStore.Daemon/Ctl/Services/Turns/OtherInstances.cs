@@ -6,6 +6,10 @@ namespace KvStore.Daemon.Ctl.Services.Turns;
 /// <param name="reply">With the times of a message.</param>
 internal sealed class OtherInstances(ServiceProcess self, IReadOnlyList<ServiceSource> sources, ServicesReply reply)
 {
+    public bool AwaitTurn => reply.Reports.Any(received => received.IsRecent(0)
+        && received.Report.Has(ServiceMarks.AwaitsTurn) && received.Report.Process.Service == self.Service
+        && received.Report.Process.Id != self.Id);
+
     /// <summary>Whether another instance of the service has had the long trial with these records.</summary>
     public bool HaveLastedWith(RecordDigest[] digests) => CurrentWith(digests)
         .Any(report => report.Has(ServiceMarks.HasLasted) && report.Process.Service == self.Service);
@@ -19,6 +23,11 @@ internal sealed class OtherInstances(ServiceProcess self, IReadOnlyList<ServiceS
         reply.Reports.FirstOrDefault(received => received.Report.Process.Id == process.Id) is { } last
             ? last.Report.HasEnded || !last.IsRecent(0)
             : 2 * reply.Nodes.Count(node => node.Coverage == ReportCoverage.Complete) > reply.Nodes.Count;
+
+    /// <summary>Whether a process has stopped cleanly, and no restart has followed.</summary>
+    public bool HasRetired(ServiceProcess process) => reply.Reports.Any(received =>
+        received.Report.Process.Id == process.Id && received.Report.State == ServiceState.Stopped
+        && !reply.Reports.Any(namesake => namesake.Name == received.Name && namesake.IsRecent(0)));
 
     /// <summary>Each host may have further prefixes of its own.</summary>
     private IEnumerable<ServiceReport> CurrentWith(RecordDigest[] digests) =>

@@ -16,6 +16,7 @@ internal sealed class Turn(byte[] key, TurnRecord self, TimeSpan trial, Random j
     private const int LongestJitterMs = 500;
 
     private static readonly TimeSpan s_retryPause = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan s_needlessAfter = TimeSpan.FromSeconds(20);
     private static readonly TimeSpan s_patience = TimeSpan.FromMinutes(15);
 
     /// <summary>What the watch of the key shows. Null while it has no current state.</summary>
@@ -44,8 +45,14 @@ internal sealed class Turn(byte[] key, TurnRecord self, TimeSpan trial, Random j
     /// <summary>Since when this process has waited without a change of the key. Null unless it waits.</summary>
     private TimeSpan? _waitsSince;
 
-    /// <summary>When <see cref="Step"/> has a write, or null.</summary>
-    public TimeSpan? Due => _writing is null ? _writeAt : null;
+    /// <summary>Since when this process has run the latest values beside another's unchanged turn, or null.</summary>
+    private TimeSpan? _doneSince;
+
+    /// <summary>Whether that has lasted so long that the turn holds no change back.</summary>
+    private bool _isNeedless;
+
+    /// <summary>When <see cref="Step"/> has work, or null.</summary>
+    public TimeSpan? Due => _writing is not null ? null : _writeAt ?? (_doneSince + s_needlessAfter);
 
     /// <summary>When a wait becomes a failure, or null.</summary>
     public TimeSpan? PatienceEnd => _waitsSince + s_patience + trial;
@@ -53,15 +60,17 @@ internal sealed class Turn(byte[] key, TurnRecord self, TimeSpan trial, Random j
     /// <summary>Whether another process has the turn.</summary>
     public bool IsTaken => _seen?.Holder is not null && !IsOwn;
 
-    /// <summary>The holder, if this process inherits its turn as soon as it has ended.</summary>
-    public TurnRecord? Predecessor => _seen?.Holder is { } holder && !IsOwn && holder.Precedes(self) ? holder : null;
+    /// <summary>The holder, if this process may inherit its turn once it has ended.</summary>
+    public TurnRecord? Predecessor =>
+        _seen?.Holder is { } holder && !IsOwn && (holder.Precedes(self) || _isNeedless) ? holder : null;
 
     private bool IsOwn => _seen?.Holder?.Process.Id is { } holder && (holder == self.Process.Id || holder == _ended);
 
     /// <summary>The watch is current, and shows this record, or none.</summary>
     public void OnSeen(ScanRecord? record)
     {
-        if (_seen is null || _seen.Revision != record?.Revision) (_writeAt, _waitsSince) = (null, null);
+        if (_seen is null || _seen.Revision != record?.Revision)
+            (_writeAt, _waitsSince, _doneSince, _isNeedless) = (null, null, null, false);
         (_seen, _denial, _isWaived) = (new(record?.Revision, TurnRecord.Decode(record?.Value ?? default)), null, false);
     }
 
@@ -78,8 +87,11 @@ internal sealed class Turn(byte[] key, TurnRecord self, TimeSpan trial, Random j
     /// <param name="others">The reports, if they were asked for.</param>
     public void OnPredecessor(TurnRecord writer, bool isRunning, OtherInstances? others)
     {
-        if (writer.IsVisibleTo(self) ? !isRunning : others?.HasEnded(writer.Process) == true)
-            _ended = writer.Process.Id;
+        // A container that was stopped in its turn returns under another host name.
+        var hasEnded = !writer.Precedes(self) ? writer == Predecessor && others?.HasRetired(writer.Process) == true
+            : writer.IsVisibleTo(self) ? !isRunning
+            : others?.HasEnded(writer.Process) == true;
+        if (hasEnded) _ended = writer.Process.Id;
     }
 
     /// <param name="isApplied">False also if the outcome is unknown. The watch shows a write that arrives late.</param>
@@ -102,6 +114,8 @@ internal sealed class Turn(byte[] key, TurnRecord self, TimeSpan trial, Random j
         _isGranted = false;
         _need = mayStop ? TurnNeed.Keep : need;
         _waitsSince = _need is TurnNeed.Take or TurnNeed.Later ? _waitsSince ?? now : null;
+        _isNeedless |= _need == TurnNeed.Release && IsTaken && now >= _doneSince + s_needlessAfter;
+        _doneSince = _need == TurnNeed.Release && IsTaken && !_isNeedless ? _doneSince ?? now : null;
         if (_writing is not null) return (mayStop, null);
         var isFree = _seen is { Revision: null };
         var puts = _need == TurnNeed.Take && (isFree || IsOwn);

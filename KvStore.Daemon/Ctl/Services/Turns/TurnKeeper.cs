@@ -93,10 +93,19 @@ internal sealed class TurnKeeper : IAsyncDisposable
     {
         lock (_gate)
         {
+            var before = _turn.Predecessor;
             var (mayStop, write) = _turn.Step(need, Now);
+            if (_turn.Predecessor != before) _sighted.Set();
             if (write is { } operation) _writing = Task.Run(() => WriteAsync(operation));
             return mayStop;
         }
+    }
+
+    /// <summary>Makes one attempt to delete the record, if this process has the turn.</summary>
+    public Task ReleaseAsync()
+    {
+        _ = Step(TurnNeed.Release);
+        return _writing;
     }
 
     /// <summary>Adds the turn to a report, and logs for which host the service waits.</summary>
@@ -207,13 +216,15 @@ internal sealed class TurnKeeper : IAsyncDisposable
             lock (_gate) writer = _turn.Predecessor;
             if (writer is not null)
             {
-                var others = writer.IsVisibleTo(_self) ? null : await _run.AskOthersAsync(_stop.Token);
+                var isLocal = writer.Precedes(_self) && writer.IsVisibleTo(_self);
+                var others = isLocal ? null : await _run.AskOthersAsync(_stop.Token);
                 Tell(turn => turn.OnPredecessor(writer, writer.IsWriterRunning(), others));
                 _firstNews.TrySetResult();
             }
 
-            await Task.Delay(writer is null ? Timeout.InfiniteTimeSpan : s_denialPause, sighted.Token)
-                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            // All instances that are done may ask about one that starts slowly.
+            var pause = writer is null ? Timeout.InfiniteTimeSpan : (writer.Precedes(_self) ? 1 : 3) * s_denialPause;
+            await Task.Delay(pause, sighted.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 

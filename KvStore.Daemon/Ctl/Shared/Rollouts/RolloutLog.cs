@@ -29,6 +29,6 @@ internal sealed class RolloutLog
         : (row.State, default);
 
     private bool IsNews(ServiceRow row) => _known is null
-        ? row.Report.Has(ServiceMarks.HasTurn)
+        ? row.State == ServiceState.Trial
         : !_known.TryGetValue(row.Report.Process.Id, out var step) || step != StepOf(row);
 }

@@ -96,6 +96,7 @@ internal sealed class ValueChoiceTests
     [TestCase("a", "b start 14bad 31ok", "run b, save b at 45, Current")]
     [TestCase("a", "b start 15bad start 99ok", "run b, stop at 15, run a, Rejected")]
     [TestCase("a", "b start 3ok 9bad 19ok", "run b, save b at 31, Current")]
+    [TestCase(null, "a start 11ok b start 11bad 1ok", "run a, save a at 11, run b, Trial")]
     [TestCase("a", "b start 3ok 10bad", "run b, stop at 13, Rejected")]
     [TestCase("a", "b start 29ok 5bad 1ok", "run b, save b at 35, Current")]
     [TestCase("a", "b start 31ok 5bad", "run b, save b at 31, Trial")]
@@ -135,6 +136,25 @@ internal sealed class ValueChoiceTests
         {
             if (choice.TakeSave() is { } good) work.Add($"save {good.Variables[0].Value} at {now.TotalSeconds}");
         }
+    }
+
+    [TestCase(600, 25, null)]
+    [TestCase(600, 45, null)]
+    [TestCase(24, 5, null)]
+    [TestCase(24, 25, true)]
+    [TestCase(44, 45, true)]
+    public void A_clean_exit_is_no_crash_of_a_worker_that_never_ran_much_longer(int before, int after, bool? endsTurn)
+    {
+        var choice = new ValueChoice(TimeSpan.FromSeconds(10), new Random(1));
+        foreach (var (values, seconds) in ((string, int)[])[("a", before), ("b", after)])
+        {
+            Offer(choice, ValuesOf(values) with { IsWatched = true });
+            _ = Start(choice);
+            choice.Advance(TimeSpan.FromSeconds(seconds));
+            _ = choice.TakeSave();
+        }
+
+        (choice.OnExit(new ChildExit(0), TimeSpan.FromSeconds(after))?.EndsTurn).ShouldBe(endsTurn);
     }
 
     [Test]

@@ -12,6 +12,13 @@ internal enum DeployEvent
 
     UnrelatedCrash,
     UndoAndRedo,
+
+    /// <summary>The value changes again and again, each time within a trial.</summary>
+    FrequentChanges,
+
+    /// <summary>The holder of the turn is stopped for good, and a new host replaces it.</summary>
+    Replacement,
+
     BadValue,
     LateCrash,
 
@@ -44,9 +51,11 @@ internal sealed class DeployRun(FleetWorld world)
             AddUnits();
             Until(() => Served.All(value => value == "good") && !ModelDeploy.BaselineOf(world).IsSettling);
             world.Now.ShouldBeLessThan((2 * _units[0].Traits.StartTime) + (2 * s_trial), "all start together");
-            Pass(world.Pick(0, 100));
+            Pass(_units[0].Traits.IsWrapped ? 150 : world.Pick(0, 100));
             foreach (var unit in _units) unit.Starts.Clear();
             if (_event >= DeployEvent.BadValue) DeployBadValue();
+            else if (_event == DeployEvent.FrequentChanges) ChangeFrequently();
+            else if (_event == DeployEvent.Replacement) ReplaceHolder();
             else DeployGoodValue();
         }
         catch (ShouldAssertException failure)
@@ -67,21 +76,42 @@ internal sealed class DeployRun(FleetWorld world)
         var areContainers = _event != DeployEvent.BrokenNeighbour && world.Pick(false, true);
         if (areContainers) world.Count("containers with one host name");
         for (var number = world.Pick(1, 3, 3); number > 0; number--)
+            Add(areContainers ? "" : "shop.service", areContainers ? "laptop" : $"host{number}", traits);
+    }
+
+    private void Add(string unit, string host, ProgramTraits traits) => _units.Add(new(world, unit, host)
+    {
+        IsRolling = true,
+        IsWatch = false,
+        KeepsHostName = true,
+        PidNamespace = $"pid:[{world.Random.Next()}]",
+        Restart = RestartPolicy.Always,
+        RestartPause = TimeSpan.FromSeconds(1),
+        HasStartLimit = false,
+        HasFallback = _event == DeployEvent.RestartsInHalt || world.Pick(false, true),
+        Trial = s_trial,
+        Traits = traits,
+    });
+
+    private void ChangeFrequently()
+    {
+        var pause = world.Pick(2, 20);
+        for (var end = world.Now + TimeSpan.FromHours(2); _units.Exists(unit => unit.Starts is []); Pass(pause))
         {
-            _units.Add(new(world, areContainers ? "" : "shop.service", areContainers ? "laptop" : $"host{number}")
-            {
-                IsRolling = true,
-                IsWatch = false,
-                KeepsHostName = true,
-                PidNamespace = $"pid:[{number}]",
-                Restart = RestartPolicy.Always,
-                RestartPause = TimeSpan.FromSeconds(1),
-                HasStartLimit = false,
-                HasFallback = _event == DeployEvent.RestartsInHalt || world.Pick(false, true),
-                Trial = s_trial,
-                Traits = traits,
-            });
+            (world.Now < end).ShouldBeTrue("an instance never gets a change");
+            _units.Count(unit => !unit.Running!.Program!.Serves).ShouldBeLessThanOrEqualTo(1);
+            world.Put($"next{world.Versions.Count}");
         }
+    }
+
+    private void ReplaceHolder()
+    {
+        world.Put("next");
+        Until(() => _units.Exists(unit => unit.Starts is not []));
+        Add(_units[0].Name, "newcomer", _units[0].Traits);
+        foreach (var old in _units[..^1]) old.Stop();
+        Until(() => world.Key.Record is null);
+        _units[^1].Running!.Proven.ShouldBe("next");
     }
 
     private void DeployGoodValue()

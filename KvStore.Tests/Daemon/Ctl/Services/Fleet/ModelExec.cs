@@ -44,7 +44,8 @@ internal sealed class ModelExec : ModelKvctl
 
     /// <summary>Whether a crash now would be the first failure of values that differ from the good ones.</summary>
     public bool HasAttemptToSpare => _failures.Count == 0 && Program is { IsWell: true } && !_hasPassed
-        && RunsLatest() && _choice.Saved?.HasVariablesOf(_running) == false;
+        && RunsLatest() && _choice.Saved?.HasVariablesOf(_running) == false
+        && !(Unit.Traits.IsWrapped && HasServedTrial(Program));
 
     public override void Interrupt()
     {
@@ -97,6 +98,10 @@ internal sealed class ModelExec : ModelKvctl
     }
 
     private static string ValueOf(ValueSet values) => values.Variables[0].Value;
+
+    /// <summary>From then on, a clean exit may be that of a worker.</summary>
+    private bool HasServedTrial(ModelProgram program) =>
+        World.Now - (Unit.IsRolling ? _checks.First : program.Began) >= Unit.Trial - FleetWorld.Tick;
 
     private bool RunsLatest() =>
         _running!.Variables.SequenceEqual([("V", Seen?.ValueText ?? ""), ("L", $"{Local.Version}")]);
@@ -179,8 +184,8 @@ internal sealed class ModelExec : ModelKvctl
         if (program.IsTerminated && !_isStoppedForCheck) return ending is null;
         World.Tell($"{Unit}: the program {exit}");
 
-        // DeployRun checks which crashes after a trial lead back to the previous values.
-        var isTried = !_hasPassed || ending is null;
+        // DeployRun checks which crashes after a trial's length lead back to the previous values.
+        var isTried = ending is null || !(_hasPassed || (exit.IsSuccess && HasServedTrial(program)));
         var isChanged = (_passed ?? program.Value) != program.Value || (_hasPassed && isTried);
         var isFailure = !exit.IsSuccess || program.IsTerminated || (isTried && isChanged);
         var failsLatest = isFailure && isTried && RunsLatest();

@@ -27,6 +27,7 @@ internal sealed class RollingRun(FleetWorld world)
 
     private ModelDeploy? _deploy;
     private string _awaited = "";
+    private bool _hasLostHost;
 
     /// <summary>Instances under one host name, as on a laptop. They are not restarted.</summary>
     private bool _hasNamesakes;
@@ -72,7 +73,9 @@ internal sealed class RollingRun(FleetWorld world)
             Traits = unit.IsWatch ? traits : traits with
             {
                 StartTime = world.Seconds(0, 0, 3, 9),
-                Lifetime = (world.Pick(1, 3) * unit.Trial) - FleetWorld.Tick,
+
+                // After a restart of kvctl, a late clean exit looks like that of a worker which recycles itself.
+                Lifetime = ((traits.IsWrapped ? 1 : world.Pick(1, 3)) * unit.Trial) - FleetWorld.Tick,
             },
         };
     }
@@ -161,6 +164,7 @@ internal sealed class RollingRun(FleetWorld world)
         if (holder.Running is null && _units.Count > 2 && world.Every(seconds: 50))
         {
             world.Count("lost hosts");
+            _hasLostHost = true;
             _units.Remove(holder);
             _hurt.Remove(holder);
             world.Key.Forget(holder);
@@ -189,6 +193,10 @@ internal sealed class RollingRun(FleetWorld world)
         if (FleetWorld.IsBad(world.Latest.ValueText)) Put("repaired");
         AwaitArrival();
         foreach (var unit in _units) unit.IsEmptied = false;
+
+        // A lost host that has failed once with the records blocks their confirmation.
+        if (_hasLostHost) Put("without the host");
+        if (_hasLostHost) AwaitArrival();
         AwaitConfirmation();
         Deploy("last");
         var unlucky = _units.Find(unit => !unit.IsWatch);
