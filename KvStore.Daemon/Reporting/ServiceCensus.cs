@@ -22,8 +22,10 @@ internal sealed record ServiceCensus(IReadOnlyList<ReceivedReport> Reports)
     public IEnumerable<ServiceProcess> Stalled => Running(ServiceMarks.IsStalled);
 
     /// <summary>The running services whose last three checks have failed, after their trial.</summary>
-    public IEnumerable<ServiceProcess> Unhealthy =>
-        Running(ServiceMarks.IsUnhealthy).Intersect(In(ServiceState.Rejected));
+    public IEnumerable<ServiceProcess> Unhealthy => Running(ServiceMarks.IsUnhealthy).Except(In(ServiceState.Trial));
+
+    /// <summary>The running services that keep the values of an empty prefix.</summary>
+    public IEnumerable<ServiceProcess> Emptied => Running(ServiceMarks.IsEmptied);
 
     /// <summary>The services that have ended with a failure, and have no successor that works.</summary>
     public IEnumerable<ServiceProcess> Failed =>
@@ -44,17 +46,18 @@ internal sealed record ServiceCensus(IReadOnlyList<ReceivedReport> Reports)
                 one => one.Report.Has(ServiceMarks.HasTurn) || StateOf(one) == ServiceState.Silent)
                 .ToLookup(received => received.Report.Process.Host);
             var waits = Reports.Where(received => received.IsRecent(0))
-                .Select(received => TurnWait.Of(received.Report));
-            return waits.OfType<TurnWait>().Distinct().Select(wait => HaltOf(wait, holders[wait.Host])).OfType<string>()
+                .Select(received => (Turn: TurnWait.Of(received.Report), received.Report.Process.Service));
+            return waits.Where(wait => wait.Turn is not null).Distinct()
+                .Select(wait => HaltOf(wait.Turn!, wait.Service, holders[wait.Turn!.Host])).OfType<string>().Distinct()
                 .Order(StringComparer.Ordinal).Take(MaxHalts);
         }
     }
 
     public IEnumerable<ServiceProcess> In(ServiceState state) => Where(received => StateOf(received) == state);
 
-    /// <summary>Returns the services that run only on these hosts. A host's domain does not count.</summary>
+    /// <summary>Returns the services that work only on these hosts. A host's domain does not count.</summary>
     public IEnumerable<ServiceProcess> LastOn(IEnumerable<string> hosts) =>
-        Where(received => StateOf(received) < ServiceState.Stopped).GroupBy(process => process.Service)
+        Where(received => StateOf(received) < ServiceState.Stopped).Except(Unhealthy).GroupBy(one => one.Service)
             .Where(all => all.All(one => hosts.Contains(one.Host) || hosts.Contains(one.Host.Split('.')[0])))
             .SelectMany(all => all);
 
@@ -73,15 +76,17 @@ internal sealed record ServiceCensus(IReadOnlyList<ReceivedReport> Reports)
     private static ServiceState StateOf(ReceivedReport received) =>
         received.Report.HasEnded || received.IsRecent(0) ? received.Report.State : ServiceState.Silent;
 
-    private static string? HaltOf(TurnWait wait, IEnumerable<ReceivedReport> holders)
+    private static string? HaltOf(TurnWait wait, string service, IEnumerable<ReceivedReport> holders)
     {
         var (host, remedy) = (ServicesDocument.Escaped(wait.Host), ServicesDocument.Escaped(wait.Remedy));
-        if (holders.MaxBy(received => received.ArrivedMs) is not { } holder)
+        if (holders.MaxBy(one => (one.Report.Process.Service == service, one.ArrivedMs)) is not { } holder)
             return $"A rollout waits for {host}, which has the turn. If that host is lost, run on a node: {remedy}";
         var cause = StateOf(holder) switch
         {
             ServiceState.Silent => "has stopped reporting. Repair its host",
             ServiceState.Stopped => "is stopped. Start it",
+            ServiceState.Rejected when holder.Report.Has(ServiceMarks.LacksFallback) =>
+                "has failed. Correct or undo the change. A restart would lose its good values",
             ServiceState.Rejected or ServiceState.Exited =>
                 "has failed. Correct or undo the change, or repair and restart that service",
             _ when holder.Report.Has(ServiceMarks.IsStalled) => "is stalled. End its command",

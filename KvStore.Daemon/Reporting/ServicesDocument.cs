@@ -20,7 +20,10 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
         + "the Python and Node clients, other programs and releases before 0.6 do not";
 
     private static readonly (ServiceMarks Mark, string Word)[] s_lacks =
-        [(ServiceMarks.LacksTurns, "turns"), (ServiceMarks.LacksCheck, "check")];
+    [
+        (ServiceMarks.LacksTurns, "turns"), (ServiceMarks.LacksCheck, "check"),
+        (ServiceMarks.LacksFallback, "fallback"),
+    ];
 
     private static readonly Fields<ServiceRow> s_service = new Fields<ServiceRow>()
         .Add("service", Shape.Text, row => row.Report.Process.Title, "the systemd unit, or else the program")
@@ -38,7 +41,7 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
         .Add("lost", Shape.Flag, row => row.Problem == RolloutProblem.Lost, "whether it causes the blocker `lost`")
         .Add("turn", Shape.OneOf("held", "awaited").OrNull(), TurnOf,
             "in a rolling restart: whether it is this process's turn, or it waits")
-        .Add("lacks", Shape.List(Shape.OneOf("turns", "check")).OrNull(), row => LacksOf(row.Report),
+        .Add("lacks", Shape.List(Shape.OneOf("turns", "check", "fallback")).OrNull(), row => LacksOf(row.Report),
             "what `exec --restart-on-change` runs without; null for a release before 0.8, which does not say")
         .Add("unsaved", Shape.Flag, row => row.Report.IsUnsaved, "whether it cannot write its fallback file")
         .Add("detail", Shape.OptionalText, DetailOf,
@@ -83,6 +86,8 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
         .. Note(report => report.Has(ServiceMarks.LacksTurns),
             "Without turns, so a change restarts all at once (--no-rolling, or the upgrade to 0.8 is not final)"),
         .. Note(report => report.Has(ServiceMarks.LacksCheck), "Without --check, so only a crash counts as a failure"),
+        .. Note(report => report.Has(ServiceMarks.LacksFallback),
+            "Without --fallback, so a restart loses the good values"),
         .. Note(report => !report.Has(ServiceMarks.NamesLacks),
             "From a release before 0.8, which takes turns only with --rolling (restart them after the upgrade)"),
     ];

@@ -176,7 +176,7 @@ internal sealed class KvdConfigurationProvider(KvdConfigurationSource source, Kv
         if (_refusal is null) return (ServiceState.Current, "");
         if (_refusal is AggregateException) return (ServiceState.Rejected, "the program has failed to reload");
         if (KeepsSettings(update.Records.Values))
-            return (ServiceState.Behind, $"no key is left under '{source.Prefix}'");
+            return (ServiceState.Behind, $"{ServiceStanding.Emptied} '{source.Prefix}'");
         var changed = _refusal.Data[ChangedNames] is string { Length: > 0 } names ? $"; changed: {names}" : "";
         return (ServiceState.Rejected, $"the settings are not valid{changed}");
     }

@@ -45,6 +45,8 @@ internal sealed class ReportComposer
             ServiceState.Rejected when !standing.Marks.HasFlag(ServiceMarks.IsUnhealthy) => ServiceMarks.HasFailed,
             _ => ServiceMarks.None,
         };
+        if (standing.Reason.StartsWith(ServiceStanding.Emptied, StringComparison.Ordinal))
+            marks |= ServiceMarks.IsEmptied;
         var sources = _report.Sources
             .Select((part, place) => (part.Source, standing.Digests?[place] ?? RecordDigest.Unknown)).ToList();
         var next =

@@ -29,7 +29,7 @@ internal enum ServiceMarks : ushort
     /// <summary>It cannot try the records yet, because it does not get the turn.</summary>
     AwaitsTurn = 64,
 
-    /// <summary>Its release sets the next two marks. Those before 0.8 do not.</summary>
+    /// <summary>Its release sets the marks that begin with "Lacks". Those before 0.8 do not.</summary>
     NamesLacks = 128,
 
     /// <summary>It restarts its program for a change without a turn.</summary>
@@ -46,4 +46,10 @@ internal enum ServiceMarks : ushort
 
     /// <summary>Its program has crashed with the previous values, too, so an undo would not help.</summary>
     HasCopyFailed = 4096,
+
+    /// <summary>It restarts its program for a change, and keeps its good values only in memory.</summary>
+    LacksFallback = 8192,
+
+    /// <summary>It keeps the values of a prefix in which no key is left.</summary>
+    IsEmptied = 16384,
 }

@@ -8,6 +8,9 @@ internal readonly record struct ServiceStanding(ServiceState State, RecordDigest
     /// <summary>The reason of a service that has not read its records yet.</summary>
     public const string Starting = "it is starting";
 
+    /// <summary>How the reason begins if the service keeps the values of an empty prefix.</summary>
+    public const string Emptied = "no key is left under";
+
     public ServiceMarks Marks { get; init; }
 
     /// <summary>Whether the service cannot write its fallback file.</summary>

@@ -119,10 +119,11 @@ internal sealed partial class RollingFleet : IDisposable
         Hosts[0].Install("/etc/systemd/system/upstreams.service", guide["upstreams.service"]);
         foreach (var host in Hosts)
         {
-            const string Rights = "--role write --prefix web/ --read-prefix {shop}/env/";
-            Hosts[0].Run($"kvctl token update {host.Name} {Rights} --yes");
-            var register = $"kvctl register web/%H {host.Address}:8080 --check http://localhost:8080/health";
-            host.Run($"sed -i 's, -- , -- {register} -- ,' /etc/systemd/system/shop.service");
+            var update = Manual.Examples.Read("docs/how-to/deploy-a-change.md").Split('`')
+                .Single(code => code.StartsWith("sudo kvctl token update", StringComparison.Ordinal));
+            Hosts[0].Run(update.Replace("sudo ", "").Replace(" shop ", $" {host.Name} "));
+            var unit = new HowTo("deploy-a-change.md")["shop.service.d/register.conf"];
+            host.Install("/etc/systemd/system/shop.service.d/register.conf", unit.Replace("10.0.0.7", host.Address));
             host.Run("systemctl daemon-reload; systemctl restart shop");
         }
 

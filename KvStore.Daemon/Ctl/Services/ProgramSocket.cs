@@ -8,19 +8,23 @@ namespace KvStore.Daemon.Ctl.Services;
 
 /// <summary>
 /// The socket on which `exec` hears from its command, in the format of sd_notify(3). A `lock` or `run-once` says there
-/// that it waits or holds. The program's notifications go on to systemd. Any thread.
+/// that it waits or holds, and a `register` that it is refused. The program's notifications go on to systemd. Any
+/// thread.
 /// </summary>
 internal sealed class ProgramSocket : IDisposable
 {
     public const string Variable = "KVCTL_EXEC_SOCKET";
 
-    private const string Waits = "X_KVCTL_WAITS", Holds = "X_KVCTL_HOLDS";
+    private const string Waits = "X_KVCTL_WAITS", Holds = "X_KVCTL_HOLDS", Refused = "X_KVCTL_REFUSED";
 
     private readonly Dictionary<int, LockUse> _locks = [];
     private readonly Socket? _socket;
     private readonly NotifySocket? _systemd;
     private readonly ServiceStatus _status;
     private readonly CancellationToken _interrupted;
+
+    /// <summary>The `register` whose records the cluster refuses, or 0.</summary>
+    private volatile int _refusedPid;
 
     public ProgramSocket(ServiceStatus status, CtlContext context)
     {
@@ -59,17 +63,28 @@ internal sealed class ProgramSocket : IDisposable
         }
     }
 
+    /// <summary>Counts as a failed check, because no load balancer knows the program. Usually null.</summary>
+    public string? Refusal =>
+        _refusedPid is not 0 and var pid && ProcessSyscalls.Exists(pid) ? "its registration is refused" : null;
+
     /// <summary>Tells the `exec` above this process, if there is one.</summary>
-    public static void Tell(LockUse use, CtlContext context)
-    {
-        using var exec = NotifySocket.Open(context.Streams.Environment(Variable));
-        _ = exec?.Send($"{(use.IsWaiting ? Waits : Holds)}={use.Key}");
-    }
+    public static void Tell(LockUse use, CtlContext context) =>
+        Tell($"{(use.IsWaiting ? Waits : Holds)}={use.Key}", context);
+
+    /// <inheritdoc cref="Tell(LockUse, CtlContext)"/>
+    public static void TellRegistration(bool isRefused, CtlContext context) =>
+        Tell($"{Refused}={(isRefused ? 1 : 0)}", context);
 
     public void Dispose()
     {
         _socket?.Dispose();
         _systemd?.Dispose();
+    }
+
+    private static void Tell(string message, CtlContext context)
+    {
+        using var exec = NotifySocket.Open(context.Streams.Environment(Variable));
+        _ = exec?.Send(message);
     }
 
     /// <summary>Any local user can reach the socket. A brief sender may be gone, but has the user of kvctl.</summary>
@@ -105,6 +120,9 @@ internal sealed class ProgramSocket : IDisposable
                     _locks[pid] = new LockUse(key, kind == Waits);
                 }
 
+                return true;
+            case [Refused, var flag]:
+                _refusedPid = flag == "1" ? pid : 0;
                 return true;
             case ["STATUS", var text]:
                 _status.Quote(text);

@@ -32,8 +32,8 @@ internal sealed class DeployTests : RollingFixture
         (Deploy("A=bad").End().ExitCode, Records).ShouldBe((10, "A=bad"));
 
         // The service was not current before this change, so its failure says nothing about it.
-        for (var run = 0; run < 2; run++)
-            Deploy("A=bad\nB=1", Undo).End().Out.ShouldEndWith("the failure may have another cause.\n");
+        Deploy("A=bad\nB=1", Undo).End().Out.ShouldEndWith("the failure may have another cause.\n");
+        Deploy("A=bad\nB=1", Undo).End().Out.ShouldContain("so it is not undone. To undo it: kvctl undo ");
         Deploy("A=2\nB=1", Undo).End().ExitCode.ShouldBe(0);
     }
 

@@ -51,6 +51,17 @@ internal sealed class RollingTests : RollingFixture
     }
 
     [Test]
+    public void An_instance_whose_registration_is_refused_is_not_confirmed()
+    {
+        Instance(
+            "exec", "--env", Env, "--restart-on-change", "--trial", "2s", "--check", "true", "--",
+            "kvctl", "register", $"web/{Name}", "up", "--check", "true", "--", "sleep", "600");
+        Shows("its registration is refused");
+        Cluster.Done("token", "update", Name, "--add-prefix", "web/");
+        Confirm();
+    }
+
+    [Test]
     public void A_new_process_inherits_no_turn_from_one_that_still_runs()
     {
         var holder = Fleet(1)[0];

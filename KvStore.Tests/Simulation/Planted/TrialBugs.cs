@@ -49,6 +49,8 @@ internal static class TrialBugs
         Told("each-trial-is-long", Good, Choice, "others.HaveLastedWith(digests)", "digests is null"),
         Told("late-crash-is-final", Recovers, Choice, "_run!.Trial.Served < s_probation",
             "_run!.Trial.Served < TimeSpan.Zero"),
+        Told("sickness-spreads", "a rollout pauses while an instance is sick", Turn,
+            "_need == TurnNeed.Block && isFree", "_need < 0"),
         Told("busy-prefix-starves", "changes reach all instances", Choice,
             "others?.AwaitTurn == true", "others is null"),
     ];

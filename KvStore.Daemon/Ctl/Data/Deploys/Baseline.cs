@@ -38,9 +38,10 @@ internal sealed record Baseline(RolloutVerdict Verdict, RolloutGoal Goal)
         }
     }
 
+    public IEnumerable<ServiceRow> Failed => Verdict.Services.Where(row => row.Problem == RolloutProblem.Failed);
+
     /// <summary>The processes that have failed with the present records, and blame them.</summary>
-    public IEnumerable<ServiceRow> Blaming =>
-        Verdict.Services.Where(row => row.Problem == RolloutProblem.Failed && row.Report.BlamesRecords);
+    public IEnumerable<ServiceRow> Blaming => Failed.Where(row => row.Report.BlamesRecords);
 
     private IEnumerable<ServiceRow> Counted => Verdict.Services.Where(row => Goal.Covers(row.Report.Process));
 
@@ -49,7 +50,7 @@ internal sealed record Baseline(RolloutVerdict Verdict, RolloutGoal Goal)
     {
         get
         {
-            var broken = Verdict.Services.Where(row => row.Problem == RolloutProblem.Failed).ToLookup(row => row.Name);
+            var broken = Failed.ToLookup(row => row.Name);
             return Verdict.Services.Where(row => row.IsRunning && !broken.Contains(row.Name));
         }
     }

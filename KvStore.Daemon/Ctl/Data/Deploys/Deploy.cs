@@ -69,6 +69,8 @@ internal sealed class Deploy(KvClient client, RolloutGoal goal, TimeSpan wait, C
             };
         }
 
+        if (writes && ServiceCensus.NamesOf(_before.Failed.Select(row => row.Report.Process)) is { } failed)
+            context.Warn($"These services have failed before this change, and may not serve during it: {failed}");
         if (writes && Undoes) await _revert.PrepareAsync(plan);
         if (!writes && _before.Blaming.Any())
             _earlier = await EarlierChange.FindAsync(client, goal.Prefix, context.Interrupted);
@@ -167,8 +169,12 @@ internal sealed class Deploy(KvClient client, RolloutGoal goal, TimeSpan wait, C
     }
 
     private string WhyKept(RolloutVerdict verdict) => !Undoes ? ""
+        : verdict.FinalFailures.Count == 0 && new ServiceCensus(verdict.Reports).Unhealthy.Any()
+            ? " It is not undone, because a check that fails after its trial may have another cause."
         : verdict.FinalFailures.Count == 0 ? " It is not undone, because no service has finally rejected it."
         : _earlier is { Plan: null } ? $" It is not undone, because {_earlier.Obstacle}."
+        : _earlier?.Plan?.Command is { Stamp.Id: var id }
+            ? $" The last command may not be the cause, so it is not undone. To undo it: kvctl undo {id}"
         : " It is not undone, because the failure may have another cause.";
 
     /// <returns>The writes that revert the change, if that alone has made a service fail. Otherwise null.</returns>

@@ -24,6 +24,10 @@ internal static class ServiceDiagnosis
             yield return new(
                 $"Services that fail their health check: {unhealthy}",
                 "kvctl does not restart them. Read their journals, and check what they depend on.");
+        if (NamesOf(services.Emptied) is { } emptied)
+            yield return new(
+                $"Services whose keys were all deleted: {emptied}",
+                "They may not start again. Bring the keys back, as with 'kvctl undo', or stop the services.");
         const string LastReports = "'kvctl services' shows their last reports. Check their hosts and their journals.";
         if (NamesOf(services.Failed) is { } failed)
             yield return new($"Services that have failed: {failed}", LastReports);

@@ -55,6 +55,7 @@ internal sealed class CheckedRegistration(HealthCheck check, Func<Registration> 
         {
             await (_registration = create()).StartAsync();
             _wasAccepted |= _registration.IsComplete;
+            ProgramSocket.TellRegistration(isRefused: false, context);
             return null;
         }
         catch (KvException refusal)
@@ -63,6 +64,9 @@ internal sealed class CheckedRegistration(HealthCheck check, Func<Registration> 
             if (_wasAccepted && refusal.Code == KvError.Unauthorized) return refusal;
             var problem = $"cannot register the service, and tries again: {ServiceStatus.Text(refusal)}";
             if (problem != _saidRefusal) context.Warn(_saidRefusal = problem);
+            using var status = new ServiceStatus(context);
+            status.Show(problem);
+            ProgramSocket.TellRegistration(isRefused: true, context);
             return null;
         }
     }

@@ -185,7 +185,11 @@ internal sealed class Restarter(
         _choice.OnLock(Socket.Lock, _clock.Elapsed);
         supply.Publish(_clock.Elapsed);
         if (_choice.TakeCheck(_clock.Elapsed) is { } values)
-            Begin(Check!.RunAsync(values.Variables, ended), failure => _choice.OnCheck(failure, _clock.Elapsed));
+        {
+            var checking = Check!.RunAsync(values.Variables, ended);
+            Begin(checking, failure => _choice.OnCheck(failure ?? Socket.Refusal, _clock.Elapsed));
+        }
+
         if (_choice.TakeQuestion()) Begin(run.AskOthersAsync(ended), _choice.OnOthers);
     }
 
@@ -237,6 +241,7 @@ internal sealed class Restarter(
     private void Report()
     {
         var standing = _choice.Standing() with { IsUnsaved = supply.Fallback?.Problem is not null };
+        if (supply.Fallback is null) standing = standing.With(ServiceMarks.LacksFallback);
         run.Reporter.Report(Turn?.Amend(standing) ?? standing.With(ServiceMarks.LacksTurns));
     }
 

@@ -99,6 +99,7 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
     public bool MayDefer => Saved?.HasVariablesOf(Wanted) == false && !RunsWith(Saved);
 
     public TurnNeed TurnNeed => WantsRestart ? (_offer.IsStale ? TurnNeed.Later : TurnNeed.Take)
+        : IsUnhealthy && RunsWith(Latest) && IsCurrent ? TurnNeed.Block
         : IsDone && (RunsWith(Latest) || Yields) && IsCurrent ? TurnNeed.Release
         : TurnNeed.Keep;
 
@@ -121,6 +122,10 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
     /// </summary>
     private bool IsDone => LivePhase == RunPhase.Standby
         || (LivePhase == RunPhase.Passed && (!_run!.MayInherit || _run.IsProvenElsewhere || HasLasted));
+
+    /// <summary>On probation one failed check counts, because the next instance is about to stop.</summary>
+    private bool IsUnhealthy => LivePhase == RunPhase.Passed
+        && (_run!.Trial.FailsRepeatedly || (_run.Trial.Symptom is not null && IsOnProbation));
 
     private bool HasLasted => HasPassed && _run!.Trial.Served >= Margin * trial;
 
@@ -364,7 +369,7 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
         var (state, reason, marks) = _attempts.IsRejected ? (ServiceState.Rejected, failure!, default)
             : latest.KeptPrefix is { } kept ? (ServiceState.Behind, kept, default)
             : RunsWith(latest) ? StateOf(_run!, failure)
-            : (ServiceState.Trial, failure ?? "", default);
+            : (ServiceState.Trial, failure ?? "", IsUnhealthy ? ServiceMarks.IsUnhealthy : default);
         if (failure is not null && state != ServiceState.Current) marks |= ServiceMarks.HasFailed;
         if (_attempts.HasCopyFailed) marks |= ServiceMarks.HasCopyFailed;
         return new(state, latest.Digests, reason) { Marks = marks };

@@ -2,6 +2,7 @@ using KvStore.Daemon.Ctl.Framework.Children;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Fallback;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Services;
 
 namespace KvStore.Daemon.Ctl.Services.Exec;
 
@@ -67,7 +68,7 @@ internal sealed class ValueSupply(
             if (found[place] is not [] || records[place] is []) continue;
             kept = ServiceStatus.Text(environment.Prefixes[place]);
             var remedy = file is null ? "restart" : "delete the fallback file and restart";
-            note = $"no key is left under '{kept}'; if that is intended, {remedy} the service";
+            note = $"{ServiceStanding.Emptied} '{kept}'; if that is intended, {remedy} the service";
             if (file is not null && records[place] == choice.Saved?.Records[place]) reason = note;
         }
 

@@ -24,9 +24,10 @@ internal sealed class OtherInstances(ServiceProcess self, IReadOnlyList<ServiceS
             ? last.Report.HasEnded || !last.IsRecent(0)
             : 2 * reply.Nodes.Count(node => node.Coverage == ReportCoverage.Complete) > reply.Nodes.Count;
 
-    /// <summary>Whether a process has stopped cleanly, and no restart has followed.</summary>
+    /// <summary>Whether a process was stopped, or was lost while it only blocked, and has no successor.</summary>
     public bool HasRetired(ServiceProcess process) => reply.Reports.Any(received =>
-        received.Report.Process.Id == process.Id && received.Report.State == ServiceState.Stopped
+        received.Report.Process.Id == process.Id
+        && (received.Report.State == ServiceState.Stopped || received.Report.Has(ServiceMarks.IsUnhealthy))
         && !reply.Reports.Any(namesake => namesake.Name == received.Name && namesake.IsRecent(0)));
 
     /// <summary>Each host may have further prefixes of its own.</summary>

@@ -13,7 +13,10 @@ namespace KvStore.Daemon.Ctl.Services.Turns;
 internal sealed class Turn(byte[] key, TurnRecord self, TimeSpan trial, Random jitter)
 {
     /// <summary>All waiters see a free turn at once. With jitter, most see the first put, and send none.</summary>
-    private const int LongestJitterMs = 500;
+    private const int LongestJitterMs = 400;
+
+    /// <summary>An instance that blocks the rollout comes first.</summary>
+    private const int ShortestJitterMs = 100;
 
     private static readonly TimeSpan s_retryPause = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan s_needlessAfter = TimeSpan.FromSeconds(20);
@@ -118,10 +121,11 @@ internal sealed class Turn(byte[] key, TurnRecord self, TimeSpan trial, Random j
         _doneSince = _need == TurnNeed.Release && IsTaken && !_isNeedless ? _doneSince ?? now : null;
         if (_writing is not null) return (mayStop, null);
         var isFree = _seen is { Revision: null };
-        var puts = _need == TurnNeed.Take && (isFree || IsOwn);
+        var puts = (_need == TurnNeed.Take && (isFree || IsOwn)) || (_need == TurnNeed.Block && isFree);
         var deletes = _need == TurnNeed.Release && IsOwn;
         _writeAt = puts || deletes
-            ? _writeAt ?? now + TimeSpan.FromMilliseconds(isFree ? jitter.Next(LongestJitterMs) : 0)
+            ? _writeAt ?? now + TimeSpan.FromMilliseconds(
+                isFree && _need == TurnNeed.Take ? ShortestJitterMs + jitter.Next(LongestJitterMs) : 0)
             : null;
         return (mayStop, now >= _writeAt ? Write(puts, now) : null);
     }

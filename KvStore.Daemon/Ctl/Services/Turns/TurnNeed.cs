@@ -12,6 +12,9 @@ internal enum TurnNeed
     /// <summary>It wants to stop its program for a change.</summary>
     Take,
 
+    /// <summary>It fails its check after its trial, so no other instance should stop before it.</summary>
+    Block,
+
     /// <summary>It has passed a trial with the latest values, and its watch is current.</summary>
     Release,
 }

@@ -15,7 +15,7 @@ internal sealed class RolloutLog
     public List<string> LinesOf(ServicesDocument services, TimeSpan now)
     {
         var rows = services.Verdict.Services;
-        var lines = rows.Where(IsNews).Select(ServicesDocument.LineOf).ToList();
+        var lines = rows.Where(IsNews).Select(ServicesDocument.LineOf).Distinct().ToList();
         if (lines is [] && (_known is null || now - _saidAt >= s_longestSilence) && !services.Verdict.IsFinal)
             lines.Add(services.Progress);
         _known = rows.DistinctBy(row => row.Report.Process.Id).ToDictionary(row => row.Report.Process.Id, StepOf);

@@ -34,6 +34,27 @@ internal sealed class ServiceDiagnosisTests
             ("Services that cannot write their fallback files: full on h", true),
         ]);
 
+    [Test]
+    public void A_halt_names_the_service_whose_turn_is_awaited_and_an_emptied_prefix_is_a_warning()
+    {
+        var waiter = Reporting("api", new(ServiceState.Behind, null, $"{new TurnWait("h", "delete")}")
+        {
+            Marks = ServiceMarks.AwaitsTurn,
+        });
+        ReceivedReport[] lost =
+            [Report("api", ServiceState.Trial, ageMs: 30_000), Report("shop", ServiceState.Current, ageMs: 20_000)];
+        new ServiceCensus([waiter, .. lost]).Halts.ShouldHaveSingleItem().ShouldContain("api on h has the turn");
+        var emptied = Reporting("api", new(ServiceState.Behind, null, $"{ServiceStanding.Emptied} 'a/'"));
+        ServiceDiagnosis.Of(new([emptied])).ShouldHaveSingleItem().IsRemark.ShouldBeFalse();
+
+        static ReceivedReport Reporting(string name, ServiceStanding standing)
+        {
+            var composer = new ReportComposer(new(2, "other", "", name, 1, 0), []);
+            composer.Set(standing);
+            return new("", 0, 0, composer.Next(1));
+        }
+    }
+
     [TestCase("h", "bad on h, full on h")]
     [TestCase("h other", "bad on h, full on h, good on h and 1 more")]
     [TestCase("other", null)]

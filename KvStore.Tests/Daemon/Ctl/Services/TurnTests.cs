@@ -37,6 +37,8 @@ internal sealed class TurnTests
     [TestCase("container Take Release", "", Description = "/proc does not show it, but it reports")]
     [TestCase("container silent Release", "Delete")]
     [TestCase("free Take unread own Take", "Put, Put")]
+    [TestCase("free Block ok own Block Take ok Take", "Put, Put, stop")]
+    [TestCase("other Block", "")]
     [TestCase("waived Later", "stop")]
     [TestCase("waived other Take", "")]
     public void Inputs_lead_to_work(string inputs, string expected) => Play(inputs).Work.ShouldBe(expected);

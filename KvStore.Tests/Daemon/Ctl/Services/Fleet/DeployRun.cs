@@ -19,6 +19,9 @@ internal enum DeployEvent
     /// <summary>The holder of the turn is stopped for good, and a new host replaces it.</summary>
     Replacement,
 
+    /// <summary>The first instance fails its check for a while, soon after its trial.</summary>
+    LateSickness,
+
     BadValue,
     LateCrash,
 
@@ -125,6 +128,7 @@ internal sealed class DeployRun(FleetWorld world)
         if (_event == DeployEvent.UnrelatedCrash) Pass(world.Pick(0, 0, 30));
         if (_event == DeployEvent.UnrelatedCrash) first.Running!.Program!.Crash();
         if (_event == DeployEvent.UndoAndRedo) UndoAndRedo();
+        if (_event == DeployEvent.LateSickness) Sicken(first);
         Until(() => _deploy.Result is not null);
         _deploy.Result.ShouldBe(DeployResult.Confirmed);
         Until(() => Served.All(value => value == "next") && world.Key.Record is null);
@@ -138,6 +142,15 @@ internal sealed class DeployRun(FleetWorld world)
         Until(() => wait.Ask().IsFinal);
         (world.Now > world.ChecksFailUntil).ShouldBeTrue("the outage has neither failed nor confirmed the values");
         _units.ShouldAllBe(unit => unit.Starts.Count == 1);
+    }
+
+    private void Sicken(ModelUnit first)
+    {
+        Until(() => first.Running!.Proven == "next");
+        first.IsSick = true;
+        Pass(600);
+        _units.Count(unit => unit.Starts is not []).ShouldBeLessThanOrEqualTo(2, "the last instance keeps its values");
+        first.IsSick = false;
     }
 
     /// <summary>The other instances run the old value meanwhile, and that must not confirm them.</summary>

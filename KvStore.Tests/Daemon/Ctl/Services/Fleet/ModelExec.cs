@@ -122,7 +122,7 @@ internal sealed class ModelExec : ModelKvctl
         if (_choice.TakeCheck(World.Now) is null) return;
         _check.ShouldBeNull("checks overlap");
         var flaps = _checks is { First: not null, Failures: < 2 } && World.Every(seconds: 3);
-        var serves = Program!.Serves && World.Now >= World.ChecksFailUntil;
+        var serves = Program!.Serves && !Unit.IsSick && World.Now >= World.ChecksFailUntil;
         if (flaps && serves) World.Count("checks that flap");
         _check = (World.Now + (Program.Serves ? default : World.Seconds(0, 5)), serves && !flaps);
     }

@@ -38,6 +38,9 @@ internal sealed class ModelUnit(FleetWorld world, string name, string host)
 
     public string PidNamespace { get; init; } = "pid:[1]";
 
+    /// <summary>Whether its checks fail for a cause on its host.</summary>
+    public bool IsSick { get; set; }
+
     /// <summary>Whether its token may not write the key of the turn.</summary>
     public bool IsDenied { get; set; }
 
