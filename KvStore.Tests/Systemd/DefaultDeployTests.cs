@@ -7,11 +7,11 @@ using Shouldly;
 namespace KvStore.Tests.Systemd;
 
 /// <summary>
-/// The guides' three commands as printed, with the default trial. That takes half an hour, mostly of waiting, so it
+/// The guides' three commands as printed, with the default trial. That takes 20 minutes, mostly of waiting, so it
 /// runs only when it is named. `DeployRun` has the same cases in a model.
 /// </summary>
 [TestFixture]
-[Explicit("Takes half an hour.")]
+[Explicit("Waits for default trials, 20 minutes in all.")]
 [TimeLimit(15 * 60)]
 internal sealed class DefaultDeployTests
 {
@@ -49,7 +49,8 @@ internal sealed class DefaultDeployTests
     public void All_instances_recover_from_a_crash_after_45_s_without_an_undo()
     {
         Operator.Run("kvctl put {shop}/env/MODE late45");
-        Await(() => _fleet.Hosts.All(host => host.Run("cat /var/cache/shop/starts").StartsWith($"late45\n{_before}"))
+        Await(() => _fleet.Hosts.All(host => host.Run("cat /var/cache/shop/starts")
+                .StartsWith($"late45\n{_before}", StringComparison.Ordinal))
             && Operator.Try("kvctl services").Out.Contains("rejected", StringComparison.Ordinal));
         Await(() => _fleet.Hosts.All(host => host.Try("curl -fsS localhost:8080").Out == _before));
         Operator.Try("kvctl check").ExitCode.ShouldBe(1);

@@ -137,7 +137,7 @@ internal sealed class Restarter(
         _choice.OnRunning(_clock.Elapsed);
         string? reason = null;
         var running = $"running {_name}; variables: {HumanText.Count(values.Variables.Count)}";
-        await FollowAsync(mayRestart => (reason = _choice.TakeStop(mayRestart, _name)) is not null, running, ended);
+        await FollowAsync(mayRestart => (reason = _choice.DecideStop(mayRestart, _name)) is not null, running, ended);
         _choice.OnStopping();
         _ = Turn?.Step(_choice.TurnNeed);
         Report();

@@ -303,7 +303,7 @@ internal sealed class ValueChoice(TimeSpan trial, Random jitter)
 
     /// <param name="mayRestart">Whether the command may stop for a change now.</param>
     /// <returns>Why the command must be stopped now, for the log. Otherwise null.</returns>
-    public string? TakeStop(bool mayRestart, string name)
+    public string? DecideStop(bool mayRestart, string name)
     {
         if (LivePhase is null || !(MustStop || (mayRestart && WantsRestart))) return null;
         _run!.IsStopped = true;

@@ -127,7 +127,7 @@ internal sealed class ValueChoiceTests
             if (choice.TakeCheck(now) is not null) choice.OnCheck(succeeds ? null : "the check timed out", now);
             choice.Advance(now);
             Save();
-            if (choice.TakeStop(mayRestart: false, "") is null) return;
+            if (choice.DecideStop(mayRestart: false, "") is null) return;
             work.Add($"stop at {now.TotalSeconds}");
             choice.OnExit(new ChildExit(0), now).ShouldBeNull();
         }

@@ -92,7 +92,8 @@ internal sealed class ModelExec : ModelKvctl
         if (_choice.Wanted is not { } wanted) return;
         if (Program is null && !_choice.IsPausing) Start();
         var wantsRestart = _choice.WantsRestart;
-        if (_choice.TakeStop(Turn?.Step(_choice.TurnNeed) ?? true, "") is not null) Stop(wantsRestart, ValueOf(wanted));
+        var mayRestart = Turn?.Step(_choice.TurnNeed) ?? true;
+        if (_choice.DecideStop(mayRestart, "") is not null) Stop(wantsRestart, ValueOf(wanted));
         Report(_choice.Standing());
         if (State == ServiceState.Current) _checks.Failures.ShouldBe(0, "it is current, but its last check has failed");
     }

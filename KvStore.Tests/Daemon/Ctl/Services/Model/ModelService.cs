@@ -63,7 +63,7 @@ internal sealed class ModelService(ServiceWorld world, ValueSupply supply)
         else if (Running != ServiceWorld.TextOf(_choice.Wanted!.Variables))
         {
             _isStopping = true;
-            _choice.TakeStop(mayRestart: true, "").ShouldNotBeNull();
+            _choice.DecideStop(mayRestart: true, "").ShouldNotBeNull();
             Publish();
         }
         else if (_failures is { } failures && IsAttemptDue(failures))
