@@ -10,6 +10,8 @@ namespace KvStore.Tests.Systemd;
 [Slow]
 internal sealed class RealProgramTests
 {
+    private const string NoCheck = @"Without --check.*\n";
+
     private const string Server = """
         async function main() {
           const upstream = new URL(process.env.URL);
@@ -55,10 +57,13 @@ internal sealed class RealProgramTests
         {
             var wait = Host.Try($"kvctl services {{shop}}/env/ --service app-{name} --ignore-lost --wait 55s");
             wait.ExitCode.ShouldBe(10, $"{wait}");
-            wait.Out.ShouldMatch($@"DETAIL\napp-{name}\.service +host1 +rejected +exited with \d+; changed: URL\nNot");
+            wait.Out.ShouldMatch(
+                $@"DETAIL\napp-{name}\.service +host1 +rejected +exited with \d+; changed: URL\n{NoCheck}Not");
         }
 
-        Host.Run("kvctl check").ShouldMatch("rejected their values: app-gunicorn.service on host1, .* and 1 more");
+        var check = Host.Try("kvctl check");
+        check.ExitCode.ShouldBe(1, $"{check}");
+        check.Out.ShouldMatch("rejected their values: app-gunicorn.service on host1, .* and 1 more");
         Eventually.Holds(() => Answers(), answers => answers.All(answer => answer == "two.example"));
         Confirms("three.example");
     }
@@ -108,7 +113,7 @@ internal sealed class RealProgramTests
         Host.Run($"kvctl put {{shop}}/env/URL https://{upstream}/");
         Host.Run($"systemctl start {string.Join(' ', s_programs.Select(program => $"app-{program.Name}"))}");
         Host.Run("kvctl services {shop}/env/ --min 4 --wait 55s")
-            .ShouldMatch(@"DETAIL\n(app-\S+ +host1 +current\n){4}Conf");
+            .ShouldMatch($@"DETAIL\n(app-\S+ +host1 +current\n){{4}}{NoCheck}Conf");
         Answers().ShouldAllBe(answer => answer == upstream);
         Host.Run("kvctl check").ShouldNotContain("app-");
     }

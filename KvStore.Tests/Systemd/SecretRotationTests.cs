@@ -105,7 +105,8 @@ internal sealed class SecretRotationTests
         foreach (var each in cluster.Hosts) each.Run("systemctl stop kvd");
         var withoutDns = host.Try($"""
             sed -E 's|@[^/]*/|@host9/|' /etc/kvd/tokens/shop > /root/token
-            kvctl --token-file /root/token exec --env '{Variables}' --fallback {Fallback} -- printenv PLAIN
+            kvctl --token-file /root/token exec --env '{Variables}' --age-identity /etc/kvd/shop.age \
+              --fallback {Fallback} -- printenv PLAIN
             """);
         withoutDns.Out.ShouldBe($"{Plain}\n", withoutDns.Error);
         AwaitStart(host, "systemctl restart shop", mode: "");

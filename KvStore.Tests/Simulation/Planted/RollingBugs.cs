@@ -1,3 +1,4 @@
+using KvStore.Tests.Daemon.Ctl.Services;
 using KvStore.Tests.Daemon.Ctl.Services.Fleet;
 
 namespace KvStore.Tests.Simulation.Planted;
@@ -27,7 +28,10 @@ internal static class RollingBugs
             "IsDone && Latest is not null && IsCurrent"),
         Told("turn-ends-before-trial", OneDown, Choice, IsDone,
             "LivePhase is not null && RunsWith(Latest) && IsCurrent"),
-        Told("turn-ends-while-stale", OneDown, Choice, IsDone, "IsDone && RunsWith(Latest)"),
+        Told("turn-ends-while-stale", OneDown, Choice, IsDone, "IsDone && RunsWith(Latest)") with
+        {
+            Story = nameof(ValueChoiceTests.A_turn_ends_only_with_values_that_are_known_to_be_the_latest),
+        },
         Told("turn-ends-on-stop", OneDown, Choice, IsDone, $"LivePhase is null || ({IsDone})"),
         Told("turn-needs-current", Arrives, Choice, IsDone, $"{IsDone} && Latest!.KeptPrefix is null"),
         Told("turn-trusts-watch", OneDown, Turn, MayStop, "(_isGranted || IsOwn) && need == TurnNeed.Take"),

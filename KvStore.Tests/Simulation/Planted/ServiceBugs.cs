@@ -1,5 +1,6 @@
 using KvStore.Tests.Daemon.Ctl.Services.Fleet;
 using KvStore.Tests.Node;
+using KvStore.Tests.Protocol.Services;
 
 namespace KvStore.Tests.Simulation.Planted;
 
@@ -15,8 +16,11 @@ internal static class ServiceBugs
         InFleet("failure-becomes-loss", NeverFalse, $"{Services}/RolloutJudge.cs",
             "received.Report.Has(ServiceMarks.HasFailed) && IsAboutLatest(received)",
             "IsRunning(received) && IsAboutLatest(received)"),
-        InFleet("any-successor-ends-failure", NeverFalse, $"{Services}/Successors.cs", "passed.Follow(old)",
-            "any.Follow(old)"),
+        new("any-successor-ends-failure", NeverFalse,
+            new PlantedEdit($"{Services}/Successors.cs", "passed.Follow(old)", "any.Follow(old)"))
+        {
+            Story = nameof(FailureTests.Only_a_successor_that_has_passed_ends_a_failure),
+        },
         InFleet("clean-exit-is-no-failure", NeverFalse, Choice,
             "_run is { IsService: true, IsStopped: false } && IsOnProbation", "_run is null"),
         InFleet("down-between-attempts", "a failed program returns to its copy at once", Choice,

@@ -157,6 +157,20 @@ internal sealed class ValueChoiceTests
         (choice.OnExit(new ChildExit(0), TimeSpan.FromSeconds(after))?.EndsTurn).ShouldBe(endsTurn);
     }
 
+    /// <summary>The cluster may have newer values, which the next instance would try as well.</summary>
+    [TestCase("a", true, TurnNeed.Release)]
+    [TestCase("a?", true, TurnNeed.Keep)]
+    [TestCase("a", false, TurnNeed.Keep)]
+    public void A_turn_ends_only_with_values_that_are_known_to_be_the_latest(string read, bool isWatched, TurnNeed need)
+    {
+        var choice = new ValueChoice(TimeSpan.FromSeconds(10), new Random(1));
+        Offer(choice, ValuesOf("a") with { IsWatched = true });
+        _ = Start(choice);
+        choice.Advance(TimeSpan.FromMinutes(1));
+        Offer(choice, ValuesOf(read) with { IsWatched = isWatched });
+        choice.TurnNeed.ShouldBe(need);
+    }
+
     [Test]
     public void A_standby_saves_what_a_holder_has_proven_and_has_its_own_trial_with_the_lock()
     {
