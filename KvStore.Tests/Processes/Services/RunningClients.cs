@@ -35,7 +35,7 @@ internal sealed class RunningClients : IDisposable
             AddKvctl(way, connection, (output, value) => output.Contains($"{value}\n", StringComparison.Ordinal), "watch", Prefix);
             AddKvctl(
                 way, connection, (output, value) => output.EndsWith($"V={value}\n", StringComparison.Ordinal),
-                "exec", "--env", Prefix, "--restart-on-change", "--yes",
+                "exec", "--env", Prefix, "--restart-on-change", "--yes", "--rolling", $"turn/{way}",
                 "--", "sh", "-c", "echo V=${V:-missing}; exec sleep 999");
             AddKvctl(way, connection, IsRenewed($"lock/{way}"), "lock", $"lock/{way}", "--", "sleep", "999");
             AddKvctl(way, connection, IsRenewed($"job/{way}"), "run-once", $"job/{way}", "--every", "1h", "--", "sleep", "999");
