@@ -102,7 +102,7 @@ internal sealed class ValueSupply(
         var copy = file?.Copy?.Describe(file.Clock.GetUtcNow()) ?? "the previous values";
         var note = reason is null ? null : $"using {copy}: {reason}";
         pin(note is null || problem is null ? note ?? problem : $"{note}; {problem}");
-        if (reason != _saidReason) warn(note ?? "using the cluster's values again");
+        if (reason != _saidReason) warn(note ?? "following the cluster's values again");
         _saidReason = reason;
     }
 
