@@ -84,12 +84,15 @@ internal sealed record CertificateFiles(string CertificatePath, string KeyPath)
             // Opening a pipe would block. It has no length.
             if (File.Exists(path) && (File.ResolveLinkTarget(path, returnFinalTarget: true) ?? new FileInfo(path)) is FileInfo { Exists: true, Length: 0 })
                 throw Refuse(setting, path, "it is empty, or not a regular file");
-            var text = ConfigText.Read(path, followsByteOrderMark: true);
-            if (text.Contains('\0'))
-                throw Refuse(setting, path, "it is binary. Convert DER or PKCS #12 to PEM, with 'openssl x509', 'openssl pkey' or 'openssl pkcs12 -noenc'");
+            var text = ConfigText.Read(path);
 
             // The parser wants white space between blocks. cat joins files without it if they lack a final line break or have a byte order mark.
             return text.Replace("-----BEGIN", "\n-----BEGIN", StringComparison.Ordinal).Replace('\uFEFF', '\n');
+        }
+        catch (FormatException e)
+        {
+            const string Tools = "'openssl x509', 'openssl pkey' or 'openssl pkcs12 -noenc'";
+            throw Refuse(setting, path, $"{e.Message}. Convert DER or PKCS #12 to PEM, with {Tools}");
         }
         catch (UnauthorizedAccessException e)
         {

@@ -42,16 +42,16 @@ internal sealed class ConfigReader
     /// </summary>
     private void ReadFile(string path, bool mustExist)
     {
-        IReadOnlyList<string> lines;
+        string[] lines;
         try
         {
-            lines = ConfigText.ReadLines(path, followsByteOrderMark: true);
+            lines = ConfigText.Read(path).Split(["\r\n", "\r", "\n"], StringSplitOptions.None);
         }
         catch (FileNotFoundException) when (!mustExist && !File.Exists(path))
         {
             return;
         }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or FormatException)
         {
             var remedy = e is UnauthorizedAccessException
                 ? $". This process runs as the user {Environment.UserName}; 'namei -l {path}' shows the permissions along the path"

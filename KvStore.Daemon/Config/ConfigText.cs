@@ -1,18 +1,20 @@
 using System.Text;
+using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Config;
 
 /// <summary>The text of a configuration file: how it is read, and how messages repeat it.</summary>
 internal static class ConfigText
 {
-    public const int MaxFileBytes = 1 << 20;
-
+    private const int MaxFileBytes = 1 << 20;
     private const int MaxExcerptLength = 120;
 
-    /// <summary>Reads at most <see cref="MaxFileBytes"/>. Bytes that are not valid in the encoding become U+FFFD.</summary>
-    /// <param name="followsByteOrderMark">Whether a byte order mark selects the encoding. If not, the text is UTF-8 and keeps its mark.</param>
-    /// <exception cref="IOException">The file is too large, or cannot be read. See also <see cref="InputFile.OpenRead"/>.</exception>
-    public static string Read(string path, bool followsByteOrderMark)
+    /// <inheritdoc cref="TextFile.Decode"/>
+    /// <inheritdoc cref="ReadBytes" path="/exception"/>
+    public static string Read(string path) => TextFile.Decode(ReadBytes(path));
+
+    /// <exception cref="IOException">The file is too large, or see <see cref="InputFile.OpenRead"/>.</exception>
+    public static byte[] ReadBytes(string path)
     {
         using var file = InputFile.OpenRead(path);
         using var bytes = new MemoryStream();
@@ -23,24 +25,7 @@ internal static class ConfigText
             if (bytes.Length > MaxFileBytes) throw new IOException("it is larger than 1 MiB. Check that this is the right file");
         }
 
-        bytes.Position = 0;
-        using var reader = new StreamReader(bytes, new UTF8Encoding(encoderShouldEmitUTF8Identifier: false), followsByteOrderMark);
-        return reader.ReadToEnd();
-    }
-
-    /// <summary>Reads as <see cref="Read"/> does, and refuses a file that is not text.</summary>
-    public static IReadOnlyList<string> ReadLines(string path, bool followsByteOrderMark)
-    {
-        using var reader = new StringReader(Read(path, followsByteOrderMark));
-        var lines = new List<string>();
-        while (reader.ReadLine() is { } line)
-        {
-            lines.Add(line);
-            if (line.Contains('\0'))
-                throw new IOException($"line {lines.Count} has a zero byte, so the file is compressed, binary or UTF-16. Save it as UTF-8 text");
-        }
-
-        return lines;
+        return bytes.ToArray();
     }
 
     /// <summary>The beginning of a text, with control characters and invisible ones as escapes.</summary>

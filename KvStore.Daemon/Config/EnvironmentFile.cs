@@ -1,3 +1,5 @@
+using System.Text;
+
 namespace KvStore.Daemon.Config;
 
 /// <summary>A file of variables as systemd reads it: see <see cref="EnvironmentSyntax"/>.</summary>
@@ -8,7 +10,7 @@ internal static class EnvironmentFile
     /// <exception cref="ConfigException">The file cannot be read.</exception>
     public static IEnumerable<(int Line, string Name, string Value)> Read(string path, Action<string> warn)
     {
-        foreach (var (line, name, value, _) in EnvironmentSyntax.Parse(string.Join('\n', LinesOf(path))))
+        foreach (var (line, name, value, _) in EnvironmentSyntax.Parse(TextOf(path)))
         {
             var statement = value is null ? name : $"{name}={value}";
             if (value is not null && EnvironmentSyntax.IsName(name)) yield return (line, name, value);
@@ -17,15 +19,19 @@ internal static class EnvironmentFile
         }
     }
 
-    private static IReadOnlyList<string> LinesOf(string path)
+    /// <summary>systemd takes a byte order mark for a part of the first name.</summary>
+    private static string TextOf(string path)
     {
         try
         {
-            return ConfigText.ReadLines(path, followsByteOrderMark: false);
+            var text = Encoding.UTF8.GetString(ConfigText.ReadBytes(path));
+            return text.Contains('\0')
+                ? throw new IOException("it has a zero byte, as UTF-16 has. Save it as UTF-8, which systemd needs")
+                : text.Replace("\r\n", "\n", StringComparison.Ordinal).Replace('\r', '\n');
         }
         catch (FileNotFoundException)
         {
-            return [];
+            return "";
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

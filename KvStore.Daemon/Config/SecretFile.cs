@@ -29,7 +29,7 @@ internal static class SecretFile
     {
         try
         {
-            var lines = ConfigText.Read(path, followsByteOrderMark: true).Split('\n', '\r');
+            var lines = ConfigText.Read(path).Split('\n', '\r');
             var text = string.Concat(lines.Select(line => line.Split('#', 2)[0].Trim()));
             if (File.GetUnixFileMode(path).HasFlag(UnixFileMode.OtherRead))
                 throw Refuse(path, $"all users may read it. Type 'sudo chmod o= {path}', and use a new secret if this host has other users");
@@ -39,6 +39,10 @@ internal static class SecretFile
                 { Length: not Bytes } other => throw Refuse(path, $"the secret has {other.Length} bytes, and must have {Bytes}. {Remedy}"),
                 var secret => IsValid(secret) ? secret : throw Refuse(path, $"the secret is not random. {Remedy}"),
             };
+        }
+        catch (FormatException e)
+        {
+            throw Refuse(path, $"{e.Message}. {Remedy}");
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

@@ -1,6 +1,7 @@
 using System.Buffers.Text;
 using System.Text;
 using System.Text.RegularExpressions;
+using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Input;
 
@@ -28,7 +29,7 @@ internal sealed partial record AgeFile(ReadOnlyMemory<byte> Binary, string? Dama
     public static AgeFile? Of(ReadOnlySpan<byte> value)
     {
         if (value.StartsWith(Version)) return OfBinary(value.ToArray());
-        var text = TextInput.Decode(value).Trim();
+        var text = TextFile.Searchable(value).Trim();
         if (ConvertedBinary().IsMatch(text)) return s_altered;
         if (text is ['"', .., '"'] or ['\'', .., '\'']) text = text[1..^1].Trim();
         if (text.StartsWith(Begin, StringComparison.Ordinal)) return OfArmor(text[Begin.Length..]);

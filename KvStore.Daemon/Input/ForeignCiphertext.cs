@@ -1,4 +1,5 @@
 using System.Text.RegularExpressions;
+using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Input;
 
@@ -30,13 +31,13 @@ internal sealed partial record ForeignCiphertext(string Tool, string Command)
 
     /// <summary>Recognises a value that is ciphertext as a whole, or a document of sops.</summary>
     public static ForeignCiphertext? Of(ReadOnlySpan<byte> value) =>
-        AtStartOf(value) ?? (SopsMac().IsMatch(TextInput.Decode(value)) ? Sops : null);
+        AtStartOf(value) ?? (SopsMac().IsMatch(TextFile.Searchable(value)) ? Sops : null);
 
     public static ForeignCiphertext? AtStartOf(ReadOnlySpan<byte> value)
     {
         if (value.StartsWith("\0GITCRYPT\0"u8)) return GitCrypt;
         if (IsPgpSessionKey(value)) return s_pgp;
-        var head = TextInput.Decode(value[..Math.Min(value.Length, HeadBytes)]).TrimStart().TrimStart('"', '\'');
+        var head = TextFile.Searchable(value[..Math.Min(value.Length, HeadBytes)]).TrimStart().TrimStart('"', '\'');
         if (DotenvxValue().IsMatch(head)) return new("dotenvx", "dotenvx decrypt");
         return Array.Find(s_starts, known => head.StartsWith(known.Start, StringComparison.Ordinal)).Kind;
     }

@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using System.Text;
+using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Input;
 
@@ -71,7 +72,7 @@ internal sealed class TextWindow
         }
         catch (DecoderFallbackException)
         {
-            throw Failure("the input begins as UTF-16 or UTF-32, but is truncated or in another encoding, here or further on; save it as UTF-8");
+            throw new FormatException(TextFile.Damaged);
         }
     }
 }

@@ -1,4 +1,3 @@
-using System.Text;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Protocol.Client;
@@ -41,10 +40,7 @@ internal static class TokenFile
     public static ConnectionString Parse(ReadOnlySpan<byte> bytes)
     {
         if (bytes.Length > MaxBytes) throw new FormatException($"it is larger than {MaxBytes >> 10} KiB. Check that this is the right file");
-
-        // A connection string is ASCII. In UTF-16 or UTF-32 of either byte order, it is therefore the same bytes with zeros between them.
-        var text = Encoding.UTF8.GetString(bytes).Replace("\0", "", StringComparison.Ordinal).TrimStart('\ufeff', '\ufffd');
-        return Parse(text);
+        return Parse(TextFile.Decode(bytes));
     }
 
     /// <exception cref="FormatException">The text does not hold exactly one connection string.</exception>

@@ -52,7 +52,7 @@ public sealed partial class EntryPointTests
         ["FolderHint"] = "passes a key on, and decodes nothing",
         ["KeyPrefix"] = "compares single bytes, and decodes nothing",
         ["ImportSource.OpenAsync"] = "hands its input to SettingsFile or JsonRecordReader, each a target",
-        ["TextInput.Decode"] = "the runtime decodes the text, and replaces invalid bytes",
+        ["TextFile.Decode"] = "the runtime decodes the text",
         ["GitIndex.ReadAsync"] = "splits the output of git at its NUL bytes",
         ["KeyHistoryReader"] = "passes a key on, and decodes nothing",
         ["PointArgument"] = "passes a key on; a time goes through RestoreTime.Parse",

@@ -117,6 +117,21 @@ public sealed class ConfigFileTests
     }
 
     [Test]
+    public void Truncated_UTF_16_is_refused_even_within_a_comment()
+    {
+        File.WriteAllBytes(FilePath, Encoding.Unicode.GetBytes("\uFEFF[node]\n# the name")[..^1]);
+        Should.Throw<ConfigException>(() => KvdConfig.Load(new ConfigSources { File = FilePath }))
+            .Message.ShouldContain("is truncated");
+    }
+
+    [Test]
+    public void Variables_in_UTF_16_are_refused_because_systemd_cannot_read_them()
+    {
+        File.WriteAllText(FilePath, "KVD_NODE__ZONE=a\n", Encoding.Unicode);
+        Should.Throw<ConfigException>(() => KvdConfig.Load(AsVariables)).Message.ShouldContain("Save it as UTF-8");
+    }
+
+    [Test]
     public void An_endless_file_is_refused()
     {
         foreach (var sources in (ConfigSources[])[new() { File = "/dev/zero" }, AsVariables with { EnvironmentFile = "/dev/zero" }])

@@ -153,8 +153,12 @@ def check_environment() -> None:
     texts = [f"{whole}\r\n", f"# {string_of(dead)}\nexport KVCTL_ENDPOINTS='{whole}';", json.dumps({"a": whole}),
              whole.replace(",", ", "), f"\u201c{whole}\u201d", whole.replace(SECRET, SECRET.upper())]
     for text in texts:
-        for encoding in "utf-8", "utf-8-sig", "utf-16", "utf-32-be":
+        for encoding in "utf-8", "utf-8-sig", "utf-16":
             assert driver.call(*call(text.encode(encoding), KVCTL_TOKEN_FILE="kvd")) is None, (text, encoding)
+    for file in f"\ufeff{whole}".encode("utf-16-be"), f"# für den Shop\n{whole}".encode("latin-1"):
+        assert driver.call(*call(file, KVCTL_TOKEN_FILE="kvd")) is None, file
+    for file in whole.encode("utf-16-le"), f"{whole}\n".encode("utf-16")[:-1], whole.encode("utf-32"):
+        assert "save it as UTF-8" in failure_of(*call(file, KVCTL_TOKEN_FILE="kvd")), file
     assert driver.call(*call(whole.encode(), CREDENTIALS_DIRECTORY=".")) is None
     assert driver.call(*call(b"", KVCTL_ENDPOINTS=whole, KVCTL_TOKEN_FILE="kvd", CREDENTIALS_DIRECTORY=".")) is None
     assert driver.call(*call(string_of(dead).encode(), KVCTL_ENDPOINTS=good.host, KVCTL_TOKEN_FILE="kvd")) is None

@@ -83,14 +83,13 @@ public sealed class ConnectionSourceTests
     [TestCase($"{{\"name\":\"shop\",\"connection\":\"{Token}\"}}\n")]
     public void A_token_file_is_read_however_it_was_saved(string text)
     {
+        TokenFile.Parse(Encoding.UTF8.GetBytes(text)).Reveal().ShouldBe(Token);
         foreach (var encoding in (Encoding[])[Encoding.UTF8, Encoding.Unicode, Encoding.BigEndianUnicode, Encoding.UTF32])
-        {
-            TokenFile.Parse(encoding.GetBytes(text)).Reveal().ShouldBe(Token);
             TokenFile.Parse([.. encoding.GetPreamble(), .. encoding.GetBytes(text)]).Reveal().ShouldBe(Token);
-        }
     }
 
     [TestCase(" \n", "it is empty")]
+    [TestCase($"{Token}\n\0", "line 2 has a zero byte")]
     [TestCase(Secret, "it has no kvd:// connection string")]
     [TestCase($"{Token}kvd://old:{Secret}@a:1/{Key}", "it has 2 connection strings")]
     [TestCase($"kvd://shop:{Secret}@a:1/9xLW", "the key at its end is truncated")]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import codecs
 import contextlib
 import ipaddress
 import os
@@ -55,13 +56,16 @@ def _read_token_file(path: str) -> _Cluster:
                          "In a systemd unit, pass it with LoadCredential=kvd:PATH") from None
     if len(data) > _TOKEN_FILE_BYTES:
         raise ValueError("the file is larger than 64 KiB: check that it is the right one")
-    return _parse_cluster(data.decode(errors="replace"))
+    is_wide = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
+    text = data.decode("utf-16" if is_wide else "utf-8-sig", "replace")
+    if "\0" in text or (is_wide and "\ufffd" in text):
+        raise ValueError("the file is neither UTF-8 nor whole UTF-16 with a byte order mark: save it as UTF-8")
+    return _parse_cluster(text)
 
 
 def _parse_cluster(text: str) -> _Cluster:
     """Takes one connection string: alone, in a line such as KVCTL_ENDPOINTS='kvd://...', or in JSON."""
-    # The string is ASCII. In UTF-16 or UTF-32, it is the same bytes with zeros between them.
-    lines = re.split(r"[\r\n]", text.replace("\0", "").lstrip("\ufeff\ufffd"))
+    lines = re.split(r"[\r\n]", text.lstrip("\ufeff"))
     content = "\n".join(line for line in lines if not line.lstrip().startswith(("#", ";")))
     content = ",".join(part.strip(" \t") for part in content.split(","))
     found = {re.split(r"""[^!-~]|["'`;]""", rest)[0] for rest in content.split("kvd://")[1:]}

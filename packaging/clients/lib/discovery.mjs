@@ -57,7 +57,12 @@ function readTokenFile(path) {
     if (file !== undefined) closeSync(file);
   }
   if (length > TOKEN_FILE_BYTES) throw new TypeError("the file is larger than 64 KiB: check that it is the right one");
-  return parseCluster(data.toString("utf8", 0, length));
+  const wide = { fffe: "utf-16le", feff: "utf-16be" }[data.toString("hex", 0, 2)];
+  const text = new TextDecoder(wide).decode(data.subarray(0, length));
+  if (text.includes("\0") || (wide && text.includes("\ufffd"))) {
+    throw new TypeError("the file is neither UTF-8 nor whole UTF-16 with a byte order mark: save it as UTF-8");
+  }
+  return parseCluster(text);
 }
 
 /**
@@ -65,9 +70,7 @@ function readTokenFile(path) {
  * @param {string} text
  */
 export function parseCluster(text) {
-  // The string is ASCII. In UTF-16 or UTF-32, it is the same bytes with zeros between them.
-  const lines = text.replaceAll("\0", "").replace(/^[\ufeff\ufffd]+/, "").split(/[\r\n]/);
-  const content = lines.filter(line => !/^\s*[#;]/.test(line))
+  const content = text.split(/[\r\n]/).filter(line => !/^\s*[#;]/.test(line))
     .map(line => line.split(",").map(part => part.trim()).join(",")).join("\n");
   const found = [...new Set(content.split("kvd://").slice(1).map(rest => rest.split(/[^!-~]|["'`;]/)[0]))];
   if (found.length > 1) throw new TypeError(`there are ${found.length} connection strings: keep one`);

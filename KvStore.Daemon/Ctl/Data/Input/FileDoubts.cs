@@ -3,6 +3,7 @@ using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl.Framework.Secrets;
 using KvStore.Daemon.Ctl.Shared.Plans;
 using KvStore.Daemon.Input;
+using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Data.Input;
 
@@ -63,8 +64,8 @@ internal static class FileDoubts
         if (mayBeStray && HasSecretName(name)) return $"looks like local secrets: {Protect}";
         if (mayBeStray && SecretKeys.HasPrivateKey(content.Span)) return $"contains a private key: {Protect}";
         if (isStrict && HasPassword(name, content.Span)) return $"looks like a plain secret: {Protect}";
-        if (trims && content.Span is [0xFF, 0xFE, _, 0, ..] or [0xFE, 0xFF, 0, ..])
-            return "is UTF-16, and is not trimmed: save it as UTF-8";
+        if (trims && TextFile.WideEncodingOf(content.Span) is not null)
+            return "is UTF-16 or UTF-32, and is not trimmed: save it as UTF-8";
         if (!name.EndsWith(".json", StringComparison.OrdinalIgnoreCase)) return null;
         return JsonCheck.BrokenLineOf(content, isLenient: !isStrict) is { } line
             ? $"is not JSON: correct the error in line {line}"
@@ -130,7 +131,7 @@ internal static class FileDoubts
     private static bool IsSetting(string text) => text.Length <= LongestSetting && !text.Contains('\n');
 
     private static string TextOf(ReadOnlySpan<byte> content) =>
-        TextInput.Decode(content[..Math.Min(content.Length, SearchedBytes)]).Trim();
+        TextFile.Searchable(content[..Math.Min(content.Length, SearchedBytes)]).Trim();
 
     private static bool HasConflict(ReadOnlySpan<byte> content) =>
         (content.StartsWith("<<<<<<< "u8) || content.IndexOf("\n<<<<<<< "u8) >= 0) && content.IndexOf("\n>>>>>>> "u8) >= 0;

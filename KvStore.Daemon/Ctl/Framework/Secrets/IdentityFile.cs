@@ -2,6 +2,7 @@ using System.Text;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl.Framework.Children;
 using KvStore.Daemon.Input;
+using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Framework.Secrets;
 
@@ -34,8 +35,9 @@ internal sealed class IdentityFile(string path, PipedProgram age)
     }
 
     /// <summary>age refuses a byte order mark, UTF-16, and blanks around a key.</summary>
-    private static string TextOf(byte[] file) =>
-        string.Join('\n', TextInput.Decode(file).TrimStart().ReplaceLineEndings("\n").Split('\n', StringSplitOptions.TrimEntries));
+    private static string TextOf(byte[] file) => string.Join(
+        '\n',
+        TextFile.Searchable(file).TrimStart().ReplaceLineEndings("\n").Split('\n', StringSplitOptions.TrimEntries));
 
     private static bool IsLockedSshKey(string text) =>
         text.StartsWith("-----BEGIN OPENSSH PRIVATE KEY-----", StringComparison.Ordinal)

@@ -3,7 +3,7 @@ using System.Text;
 using System.Text.RegularExpressions;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Framework.Secrets;
-using KvStore.Daemon.Input;
+using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Shared.Plans;
 
@@ -34,7 +34,7 @@ internal static partial class SecretKeys
     /// <summary>Whether a value needs a mask. A needless mask does no harm, so a variable's name is enough.</summary>
     public static bool AreIn(ReadOnlySpan<byte> value)
     {
-        var text = TextInput.Decode(value[..Math.Min(value.Length, ValueDiff.MaxBytes)]);
+        var text = TextFile.Searchable(value[..Math.Min(value.Length, ValueDiff.MaxBytes)]);
         return HasPrivateKey(value) || Suspects(text).Any() || SecretText.HasSecret(text);
     }
 

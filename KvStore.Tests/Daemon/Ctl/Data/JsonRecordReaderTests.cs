@@ -28,12 +28,13 @@ internal sealed class JsonRecordReaderTests
     }
 
     [Test]
-    public async Task Unicode_in_any_encoding_and_gzip_give_the_same_records()
+    public async Task Unicode_with_a_byte_order_mark_and_gzip_give_the_same_records()
     {
         foreach (var encoding in (Encoding[])[Encoding.UTF8, Encoding.Unicode, Encoding.BigEndianUnicode, Encoding.UTF32, new UTF32Encoding(true, true)])
         {
-            foreach (var bytes in (byte[][])[encoding.GetBytes(Lines), encoding.GetBytes('\uFEFF' + Lines)])
-                foreach (var input in Streams(bytes).Concat(Streams(Gzip(bytes)))) (await ReadAsync(input)).ShouldBe("1:é 2:😀", encoding.WebName);
+            var bytes = encoding.GetBytes('\uFEFF' + Lines);
+            foreach (var input in Streams(bytes).Concat(Streams(Gzip(bytes))))
+                (await ReadAsync(input)).ShouldBe("1:é 2:😀", encoding.WebName);
         }
 
         foreach (var input in Streams([.. Gzip(Json("{'k':'a'}\n")), .. Gzip(Json("{'k':'b'}\n"))])) (await ReadAsync(input)).ShouldBe("1:a 2:b");
@@ -77,7 +78,9 @@ internal sealed class JsonRecordReaderTests
     [TestCase("504B030414", "unzip -p")]
     [TestCase("4B5644534E415031", "kvctl snapshot restore")]
     [TestCase("0A7B226B223A22E9227D", "line 2: the byte 0xE9 is not UTF-8; convert the input")]
-    [TestCase("FFFE7B0022", "line 1: the input begins as UTF-16")]
+    [TestCase("FFFE7B0022", "the text begins as UTF-16 or UTF-32, but is truncated")]
+    [TestCase("7B007D00", "UTF-16 without a byte order mark. Save it as UTF-8")]
+    [TestCase("0000007B0000007D", "line 1 has a zero byte")]
     public async Task Other_formats_are_named(string hex, string message) =>
         (await RefusalAsync(new MemoryStream(Convert.FromHexString(hex)))).ShouldContain(message);
 
@@ -101,7 +104,7 @@ internal sealed class JsonRecordReaderTests
     [TestCase("{'k':'", "x", "line 1: the record has more than 4000000 bytes")]
     [TestCase("{'data':[", "{},", "line 1: this object is too large for a record")]
     [TestCase("", " ", "line 1: the input has more than 4000000 bytes of whitespace")]
-    [TestCase("", "\0", "line 1: expected an object")]
+    [TestCase("", "\0", "line 1 has a zero byte")]
     public async Task An_input_without_an_end_is_refused_before_it_is_read(string head, string repeated, string message)
     {
         var input = new MemoryStream(Json(head + string.Concat(Enumerable.Repeat(repeated, 6_000_000))));

@@ -4,6 +4,7 @@ using System.Text;
 using System.Text.Unicode;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Input;
+using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Data.Input.Formats;
 
@@ -70,8 +71,8 @@ internal static class SettingsFile
         }
         catch (Exception e) when (e is InvalidDataException or DecoderFallbackException)
         {
-            var kind = e is InvalidDataException ? "gzip" : "UTF-16 or UTF-32";
-            throw new FormatException($"the input is truncated or corrupt {kind}", e);
+            const string Gzip = "the gzip data is truncated or corrupt; check the file with 'gzip -t'";
+            throw new FormatException(e is InvalidDataException ? Gzip : TextFile.Damaged, e);
         }
     }
 
