@@ -142,6 +142,7 @@ need_slow_test_tools() {
   for tool in ip:iproute2 mkfs.ext4:e2fsprogs age chromium curl python3 rclone wget ssh-keygen:openssh-client; do
     need_or_skip need "${tool%:*}" "${tool#*:}"
   done
+  for tool in fish zsh; do need_or_skip need "$tool" --no-install-recommends "$tool"; done
   for tool in hatchling pip fastapi uvicorn gevent; do need_or_skip need_python_module "$tool"; done
   [[ -d /usr/share/ca-certificates/mozilla ]] || need_or_skip apt_install ca-certificates
   need_or_skip need dnsmasq --no-install-recommends dnsmasq-base

@@ -51,7 +51,7 @@ internal sealed class CommandTree
             new DoctorCommand(), new CheckCommand(), new BenchCommand(), new RepairCommand(), Gc());
         Add(
             HelpHeading.Other, new HelpCommand(Root), new VersionCommand(), new SchemaCommand(),
-            new CompletionCommand(Root));
+            new CompletionCommand());
     }
 
     /// <summary>The commands that kvctl lists without arguments, and for --help.</summary>

@@ -4,6 +4,7 @@ using System.Text;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Framework.Children;
+using KvStore.Daemon.Ctl.Framework.Completion;
 using KvStore.Daemon.Ctl.Framework.Help;
 using KvStore.Daemon.Ctl.Framework.Input;
 using KvStore.Daemon.Ctl.Framework.Output;
@@ -51,6 +52,12 @@ internal static class CtlMain
         streams = streams with { Error = new MaskingWriter(streams.Error) };
         if (words is ["--version"]) words = ["version"];
         var tree = new CommandTree();
+        if (words is [Offers.Verb, "--", .. var before, var typed])
+        {
+            var (lines, status) = await new Offers(streams, interrupted).ForAsync(tree.Root, before, typed);
+            return Print(streams, lines, status);
+        }
+
         var parse = Parse(tree, OptionValues.Bind(tree.Root, words, out var misused), out var child);
         if (misused is not null) return Refuse(streams, parse, misused);
         if (parse is { Action: HelpAction, CommandResult.Command: CtlCommand { WritesArguments: true } writer }
@@ -147,10 +154,10 @@ internal static class CtlMain
         }
     }
 
-    private static int Print(CtlStreams streams, string text)
+    private static int Print(CtlStreams streams, string text, int code = ExitCode.Done)
     {
         streams.Out.Write(Encoding.UTF8.GetBytes(text));
-        return Deliver(streams, ExitCode.Done);
+        return Deliver(streams, code);
     }
 
     /// <summary>Flushes the output. A failed request takes precedence over a failed flush, because a script must learn that a write failed.</summary>

@@ -8,12 +8,10 @@ namespace KvStore.Daemon.Ctl.Tool;
 /// <summary>`completion SHELL`: prints a completion script.</summary>
 internal sealed class CompletionCommand : CtlCommand
 {
-    private readonly Command _root;
     private readonly Argument<string> _shell = Symbols.Operand("SHELL", "bash, zsh or fish");
 
-    public CompletionCommand(Command root) : base("completion", "print a shell completion script", "kvctl completion bash")
+    public CompletionCommand() : base("completion", "print a shell completion script", "kvctl completion bash")
     {
-        _root = root;
         _shell.CompletionSources.Add("bash", "zsh", "fish");
         Arguments.Add(_shell);
     }
@@ -24,9 +22,9 @@ internal sealed class CompletionCommand : CtlCommand
     {
         context.Print(parse.GetRequiredValue(_shell) switch
         {
-            "bash" => BashScript.Write(_root),
-            "zsh" => ZshScript.Write(_root),
-            "fish" => FishScript.Write(_root),
+            "bash" => CompletionScripts.Bash,
+            "zsh" => CompletionScripts.Zsh,
+            "fish" => CompletionScripts.Fish,
             var other => throw new UsageException($"'{other}' is not bash, zsh or fish"),
         });
         return Task.FromResult(ExitCode.Done);

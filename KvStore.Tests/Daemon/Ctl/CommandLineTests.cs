@@ -202,16 +202,6 @@ public sealed class CommandLineTests
         foreach (var option in Commands.SelectMany(c => c.Options).Where(o => !o.Hidden)) manual.ShouldContain(option.Name.Replace("-", "\\-"));
     }
 
-    [TestCase("bash")]
-    [TestCase("zsh")]
-    [TestCase("fish")]
-    public async Task Completion_scripts(string shell)
-    {
-        var run = await CtlRun.OfAsync("completion", shell);
-        run.Code.ShouldBe(ExitCode.Done);
-        GoldenFile.Check($"completion.{shell}", run.Out);
-    }
-
     [TestCase("write")]
     [TestCase("write/1")]
     [TestCase("kvd.write/1")]
