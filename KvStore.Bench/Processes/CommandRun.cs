@@ -13,8 +13,7 @@ internal sealed record CommandRun(int ExitCode, string Output, string Errors, Ti
         start.RedirectStandardInput = input is not null;
         long started = Stopwatch.GetTimestamp();
         using Process process = Process.Start(start) ?? throw new InvalidOperationException($"{program} did not start");
-        Task<string> output = process.StandardOutput.ReadToEndAsync(cancellation);
-        Task<string> errors = process.StandardError.ReadToEndAsync(cancellation);
+        Task<(string Output, string Errors)> text = process.ReadAllTextAsync(cancellation);
         if (input is not null)
         {
             await process.StandardInput.WriteLineAsync(input);
@@ -24,7 +23,7 @@ internal sealed record CommandRun(int ExitCode, string Output, string Errors, Ti
             await process.WaitForExitAsync(CancellationToken.None);
         cancellation.ThrowIfCancellationRequested();
         TimeSpan elapsed = Stopwatch.GetElapsedTime(started);
-        return new CommandRun(process.ExitCode, await output, await errors, elapsed);
+        return new CommandRun(process.ExitCode, (await text).Output, (await text).Errors, elapsed);
     }
 
     /// <summary>Runs a program with its arguments.</summary>

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
+using System.Runtime.InteropServices;
 
 namespace KvStore.Bench.Processes;
 
@@ -76,7 +77,7 @@ internal sealed class ServerProcess : IAsyncDisposable
     public async Task TerminateAsync(TimeSpan timeout)
     {
         if (!_process.HasExited)
-            Signals.Terminate(_process.Id);
+            _process.Signal(PosixSignal.SIGTERM);
         using var deadline = new CancellationTokenSource(timeout);
         try
         {

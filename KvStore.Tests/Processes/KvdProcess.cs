@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using System.Globalization;
-using System.Runtime.InteropServices;
 using System.Text;
 using KvStore.Daemon.Config;
 using KvStore.Tests.Chaos.Nodes;
@@ -193,7 +192,7 @@ internal sealed class KvdProcess : ITestProcess, IDisposable
     public void Signal(int number)
     {
         if (_process is not { HasExited: false } process) return;
-        _ = kill(process.Id, number);
+        BackgroundProcess.Signal(process.Id, number);
         if (number == 9) process.WaitForExit();
 
         // The other threads keep running until the main thread has got a processor, and has taken the signal.
@@ -243,7 +242,4 @@ internal sealed class KvdProcess : ITestProcess, IDisposable
         if (line is null) return;
         lock (_log) _log.AppendLine(line);
     }
-
-    [DllImport("libc", SetLastError = true)]
-    private static extern int kill(int pid, int signal);
 }

@@ -55,17 +55,14 @@ internal sealed class ProcessRunner(string program, params string[] arguments)
         };
         foreach (var (name, value) in Variables) start.Environment[name] = value;
         using var process = Process.Start(start)!;
-        using var outputPipe = process.StandardOutput;
-        using var errorPipe = process.StandardError;
-        var output = outputPipe.ReadToEndAsync();
-        var error = errorPipe.ReadToEndAsync();
+        var text = process.ReadAllTextAsync();
         if (Input is { Length: > 0 }) process.StandardInput.BaseStream.Write(Input);
         process.StandardInput.Close();
         try
         {
-            if (!process.WaitForExit(Timeout) || !Task.WaitAll([output, error], Timeout))
+            if (!process.WaitForExit(Timeout) || !text.Wait(Timeout))
                 throw new TimeoutException($"not within {Timeout}");
-            return new ProcessResult(process.ExitCode, output.Result, error.Result);
+            return new ProcessResult(process.ExitCode, text.Result.StandardOutput, text.Result.StandardError);
         }
         catch (Exception failure) when (failure is TimeoutException or ThreadInterruptedException)
         {

@@ -1,12 +1,12 @@
 using System.Diagnostics;
-using System.Runtime.InteropServices;
 using System.Threading.Channels;
+using KvStore.Tests.Processes;
 
 namespace KvStore.Tests.Chaos.Locks;
 
 /// <summary>One run of command.sh, and the <c>kvctl lock</c> that started it.</summary>
 /// <param name="guardPid">The command's parent, which kills it when kvctl dies or misses the deadline.</param>
-internal sealed partial class CommandCopy(Process kvctl, int guardPid, ulong fence)
+internal sealed class CommandCopy(Process kvctl, int guardPid, ulong fence)
 {
     private const int SigKill = 9;
     private const int SigContinue = 18;
@@ -63,9 +63,6 @@ internal sealed partial class CommandCopy(Process kvctl, int guardPid, ulong fen
 
     private void Signal(int pid, int signal)
     {
-        if (!Exit.IsCompleted) _ = SendSignal(pid, signal);
+        if (!Exit.IsCompleted) BackgroundProcess.Signal(pid, signal);
     }
-
-    [LibraryImport("libc.so.6", EntryPoint = "kill")]
-    private static partial int SendSignal(int process, int signal);
 }

@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Runtime.InteropServices;
 using KvStore.Tests.Chaos.Network;
 using KvStore.Tests.Processes;
 
@@ -9,7 +8,7 @@ namespace KvStore.Tests.Chaos.Nodes;
 /// The real kvd in a network namespace, on a disk and with a clock of its own. If it ends by itself it is started again as the unit file in
 /// systemd/ says. Thread-safe.
 /// </summary>
-internal sealed partial class ChaosNode : IDisposable
+internal sealed class ChaosNode : IDisposable
 {
     private const int Port = 7400;
     private const int SigKill = 9;
@@ -236,12 +235,12 @@ internal sealed partial class ChaosNode : IDisposable
         }
         else
         {
-            _ = SendSignal(process.Id, signal);
-            if (signal == SigTerm && _pauseReasons > 0) _ = SendSignal(process.Id, SigContinue);
+            BackgroundProcess.Signal(process.Id, signal);
+            if (signal == SigTerm && _pauseReasons > 0) BackgroundProcess.Signal(process.Id, SigContinue);
             if (!process.WaitForExit(StopTimeoutMs))
             {
                 _journal.Problem("nodes", $"{Name} did not end within {StopTimeoutMs} ms of signal {signal}");
-                _ = SendSignal(process.Id, SigKill);
+                BackgroundProcess.Signal(process.Id, SigKill);
                 process.WaitForExit();
             }
         }
@@ -273,7 +272,7 @@ internal sealed partial class ChaosNode : IDisposable
 
     private void Signal(int number)
     {
-        if (_process is { HasExited: false } process) _ = SendSignal(process.Id, number);
+        if (_process is { HasExited: false } process) BackgroundProcess.Signal(process.Id, number);
     }
 
     private void Log(string? line)
@@ -289,7 +288,4 @@ internal sealed partial class ChaosNode : IDisposable
         lock (_log)
             if (_log.BaseStream is not null) _log.WriteLine($"{_journal.Seconds} {line}");
     }
-
-    [LibraryImport("libc.so.6", EntryPoint = "kill", SetLastError = true)]
-    private static partial int SendSignal(int process, int signal);
 }

@@ -1,5 +1,6 @@
 using System.ComponentModel;
 using System.Diagnostics;
+using System.Runtime.InteropServices;
 using System.Text;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Reporting;
@@ -72,17 +73,16 @@ internal sealed record PipedProgram(string Location)
         }
         finally
         {
-            await StopAsync(process, ProcessSyscalls.SigTerm);
-            await StopAsync(process, ProcessSyscalls.SigKill);
+            await StopAsync(process, PosixSignal.SIGTERM);
+            await StopAsync(process, PosixSignal.SIGKILL);
             if (cancellation.IsCancellationRequested || process is { HasExited: true, ExitCode: > Signalled })
                 echo.Restore();
         }
     }
 
-    private static async Task StopAsync(Process process, int signal)
+    private static async Task StopAsync(Process process, PosixSignal signal)
     {
-        if (process.HasExited) return;
-        _ = ProcessSyscalls.Kill(process.Id, signal);
+        if (process.HasExited || !process.Signal(signal)) return;
         using var timeout = new CancellationTokenSource(s_stopTimeout);
         await process.WaitForExitAsync(timeout.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
