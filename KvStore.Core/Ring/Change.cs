@@ -47,7 +47,7 @@ public static class Change
         ChangeRequest.DisableHistory disable => PolicyChange.Disable(topology, disable),
         ChangeRequest.ReportJump report => new ChangeResult(topology.WithJump(report.Jump), Operation: null),
         ChangeRequest.Finish => new ChangeResult(Finish(topology, view), Operation: null),
-        _ => Pause(topology, request is ChangeRequest.Pause),
+        ChangeRequest.Pause or ChangeRequest.Resume => Pause(topology, request is ChangeRequest.Pause),
     };
 
     /// <summary>

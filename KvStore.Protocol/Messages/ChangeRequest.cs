@@ -22,7 +22,7 @@ namespace KvStore.Protocol.Messages;
 /// </code>
 /// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
-public abstract record ChangeRequest
+public closed record ChangeRequest
 {
     private const byte ChangeSecretsKind = 14;
     private const byte RegroupsFlag = 1;
@@ -154,6 +154,7 @@ public abstract record ChangeRequest
             Revoke => 13,
             ChangeSecrets => ChangeSecretsKind,
             FinalizeUpgrade => 15,
+            CountTrial => 16,
             MarkRestore => 17,
             EnableHistory => 18,
             DisableHistory => 19,
@@ -163,7 +164,6 @@ public abstract record ChangeRequest
             Rearrange => 23,
             UpdateToken => 24,
             KeepSpent => 26,
-            _ => 16,
         });
         writer.Bool(IsPlan);
         switch (this)
