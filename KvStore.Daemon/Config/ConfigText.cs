@@ -7,7 +7,7 @@ namespace KvStore.Daemon.Config;
 internal static class ConfigText
 {
     private const int MaxFileBytes = 1 << 20;
-    private const int MaxExcerptLength = 120;
+    private const int MaxExcerptBytes = 120;
 
     /// <inheritdoc cref="TextFile.Decode"/>
     /// <inheritdoc cref="ReadBytes" path="/exception"/>
@@ -28,17 +28,6 @@ internal static class ConfigText
         return bytes.ToArray();
     }
 
-    /// <summary>The beginning of a text, with control characters and invisible ones as escapes.</summary>
-    public static string Excerpt(string text)
-    {
-        var shown = new StringBuilder();
-        foreach (var rune in text.EnumerateRunes())
-        {
-            if (shown.Length >= MaxExcerptLength) return $"{shown}...";
-            var isHidden = Rune.IsControl(rune) || Rune.GetUnicodeCategory(rune) == System.Globalization.UnicodeCategory.Format;
-            shown.Append(isHidden ? $"\\u{rune.Value:x4}" : rune.ToString());
-        }
-
-        return shown.ToString();
-    }
+    /// <inheritdoc cref="Utf8Text.Excerpt"/>
+    public static string Excerpt(string text) => Utf8Text.Excerpt(Encoding.UTF8.GetBytes(text), MaxExcerptBytes);
 }

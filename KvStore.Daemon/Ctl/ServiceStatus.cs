@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using KvStore.Daemon.Reporting;
 using KvStore.Daemon.Systemd;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
@@ -26,8 +25,7 @@ internal sealed class ServiceStatus(CtlContext context) : IDisposable
     public bool HasSaid { get; private set; }
 
     /// <summary>A key or a value as part of a status: escaped, and cut off if it is long.</summary>
-    public static string Text(ReadOnlyMemory<byte> bytes) =>
-        EscapedText.Of(bytes.Span[..Math.Min(bytes.Length, LongestText)], keepsLines: false) + (bytes.Length > LongestText ? "..." : "");
+    public static string Text(ReadOnlyMemory<byte> bytes) => Utf8Text.Excerpt(bytes.Span, LongestText);
 
     public static string Text(KvException failure) => failure.Advice.Length > 0 ? $"{failure.Message}; {failure.Advice}" : failure.Message;
 

@@ -34,5 +34,5 @@ internal static class BraceHint
     }
 
     private static string Shown(ReadOnlySpan<byte> key) =>
-        EscapedText.Shortened(EscapedText.Of(key, keepsLines: false));
+        EscapedText.Shortened(KeyText.Display(key));
 }

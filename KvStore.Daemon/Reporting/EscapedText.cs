@@ -1,6 +1,5 @@
 using System.Buffers;
 using System.Text;
-using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Reporting;
 
@@ -9,9 +8,6 @@ internal static class EscapedText
 {
     private const int LongestRepeated = 120;
     private const int ShortenedLength = 40;
-
-    /// <inheritdoc cref="Utf8Text.Display"/>
-    public static string Of(ReadOnlySpan<byte> bytes, bool keepsLines) => Utf8Text.Display(bytes, keepsLines);
 
     /// <summary>A word as a message repeats it. A long one may be a value in the wrong place, such as a private key.</summary>
     public static string Shortened(string word)

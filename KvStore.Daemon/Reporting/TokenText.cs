@@ -28,5 +28,5 @@ internal static class TokenText
         + (token is { Role: AccessRole.Read or AccessRole.Write, Prefixes.Count: 0 } ? " all keys" : "");
 
     private static string KeysOf(IEnumerable<ReadOnlyMemory<byte>> prefixes) => "keys that begin with "
-        + string.Join(" or ", prefixes.Select(prefix => EscapedText.Of(prefix.Span, keepsLines: false)));
+        + string.Join(" or ", prefixes.Select(prefix => KeyText.Display(prefix.Span)));
 }

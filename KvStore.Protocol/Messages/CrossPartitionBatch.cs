@@ -1,4 +1,3 @@
-using System.Text;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
@@ -28,10 +27,5 @@ internal static class CrossPartitionBatch
         : FirstName(key).SequenceEqual(tag) ? [.. "{"u8, .. tag, .. "}"u8, .. key[tag.Length..]]
         : [.. "{"u8, .. tag, .. "}/"u8, .. key];
 
-    private static string Shown(ReadOnlySpan<byte> key)
-    {
-        var text = HiddenCharacters.Escape(Encoding.UTF8.GetString(key[..Math.Min(key.Length, MaxShownBytes)]));
-        text = string.Concat(text.Select(letter => char.IsControl(letter) ? $"\\x{(int)letter:x2}" : $"{letter}"));
-        return key.Length > MaxShownBytes ? $"'{text}...'" : $"'{text}'";
-    }
+    private static string Shown(ReadOnlySpan<byte> key) => $"'{Utf8Text.Excerpt(key, MaxShownBytes)}'";
 }

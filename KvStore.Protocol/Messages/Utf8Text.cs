@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Text;
 using System.Text.Unicode;
 
@@ -53,5 +54,13 @@ internal static class Utf8Text
         }
 
         return HiddenCharacters.Escape(text.ToString());
+    }
+
+    /// <summary>Displays the first bytes, and three dots for the rest. It splits no character.</summary>
+    public static string Excerpt(ReadOnlySpan<byte> bytes, int maxBytes)
+    {
+        if (bytes.Length <= maxBytes) return Display(bytes);
+        var isSplit = Rune.DecodeLastFromUtf8(bytes[..maxBytes], out _, out var last) == OperationStatus.NeedMoreData;
+        return $"{Display(bytes[..(isSplit ? maxBytes - last : maxBytes)])}...";
     }
 }

@@ -62,7 +62,7 @@ internal static class RawArguments
     /// <summary>Whether the argument reads as an option and stood before `--`.</summary>
     public static bool LooksLikeOption(string argument) => argument.Length > 1 && argument[0] == '-';
 
-    /// <summary>The bytes of an argument without a mark.</summary>
+    /// <summary>The bytes of an argument. Marks are left out.</summary>
     public static byte[] ToBytes(string argument)
     {
         var text = argument.AsSpan();
@@ -70,9 +70,9 @@ internal static class RawArguments
         var start = 0;
         for (var i = 0; i < text.Length; i++)
         {
-            if (!IsEscape(text, i)) continue;
+            if (!IsEscapeOrMark(text, i)) continue;
             Encoding.UTF8.GetBytes(text[start..i], bytes);
-            bytes.Write([(byte)(text[i] - EscapeBase)]);
+            if (text[i] is not (DashesMark or LiteralMark)) bytes.Write([(byte)(text[i] - EscapeBase)]);
             start = i + 1;
         }
 
@@ -105,27 +105,13 @@ internal static class RawArguments
     /// <summary>An argument as it was typed, without the mark of <see cref="MarkLiterals"/>.</summary>
     public static string WithoutMark(string argument) => argument is [DashesMark or LiteralMark, ..] ? argument[1..] : argument;
 
-    /// <summary>
-    /// A message as it may be printed, without marks. Escaped bytes, <see cref="HiddenCharacters"/>, and control
-    /// characters other than the line feed become \xNN.
-    /// </summary>
-    public static string Printable(string message)
-    {
-        var text = new StringBuilder(message.Length);
-        for (var i = 0; i < message.Length; i++)
-        {
-            if (message[i] is DashesMark or LiteralMark && !(i > 0 && char.IsHighSurrogate(message[i - 1]))) continue;
-            if (IsEscape(message, i)) text.Append($"\\x{message[i] - EscapeBase:x2}");
-            else if (char.IsControl(message[i]) && message[i] != '\n') text.Append($"\\x{(int)message[i]:x2}");
-            else text.Append(message[i]);
-        }
-
-        return HiddenCharacters.Escape(text.ToString());
-    }
+    /// <summary>A message without marks, and each of its lines as <see cref="Utf8Text.Display"/> shows it.</summary>
+    public static string Printable(string message) =>
+        string.Join('\n', message.Split('\n').Select(line => Utf8Text.Display(ToBytes(line))));
 
     // The second half of a surrogate pair can be the same code unit; then it belongs to the pair.
-    private static bool IsEscape(ReadOnlySpan<char> text, int i) =>
-        text[i] is >= (char)(EscapeBase + 0x80) and <= (char)(EscapeBase + 0xFF)
+    private static bool IsEscapeOrMark(ReadOnlySpan<char> text, int i) =>
+        text[i] is DashesMark or LiteralMark or (>= (char)(EscapeBase + 0x80) and <= (char)(EscapeBase + 0xFF))
         && !(i > 0 && char.IsHighSurrogate(text[i - 1]));
 
     private static List<byte[]> Split(ReadOnlySpan<byte> commandLine)

@@ -78,6 +78,6 @@ internal static class BriefProcess
         while (await errors.ReadAsync(buffer) is > 0 and var count)
             tail = [.. tail.AsSpan(Math.Max(0, tail.Length - KeptErrorBytes)), .. buffer.AsSpan(0, count)];
         var text = tail.AsSpan(Math.Max(0, tail.Length - KeptErrorBytes)).TrimEnd("\r\n"u8);
-        return EscapedText.Of(text[(text.LastIndexOfAny("\r\n"u8) + 1)..], keepsLines: false);
+        return KeyText.Display(text[(text.LastIndexOfAny("\r\n"u8) + 1)..]);
     }
 }
