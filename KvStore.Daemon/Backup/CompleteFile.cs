@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using KvStore.Daemon.Config;
 using KvStore.Daemon.Reporting;
 using Microsoft.Win32.SafeHandles;
 
@@ -115,7 +116,7 @@ internal sealed partial class CompleteFile : IDisposable
     /// <exception cref="IOException">The disk has failed.</exception>
     internal static void SyncDirectory(string directory)
     {
-        using var file = new SafeFileHandle(Open(directory, flags: 0), ownsHandle: true);
+        using var file = new SafeFileHandle(Libc.Open(directory, flags: 0), ownsHandle: true);
         if (file.IsInvalid) return; // It may be written, but not read.
         if (Sync(file) != 0 && IsFailureOfDirectory(Marshal.GetLastPInvokeError())) throw SyncFailure(directory);
     }
@@ -126,9 +127,6 @@ internal sealed partial class CompleteFile : IDisposable
     private static long Twice(ulong bytes) => 2 * (long)Math.Min(bytes, long.MaxValue / 2);
 
     private static IOException SyncFailure(string path) => new($"cannot sync '{path}': {Marshal.GetPInvokeErrorMessage(Marshal.GetLastPInvokeError())}");
-
-    [LibraryImport("libc.so.6", EntryPoint = "open", StringMarshalling = StringMarshalling.Utf8)]
-    private static partial int Open(string path, int flags);
 
     /// <summary>Not <c>FileStream.Flush(true)</c>: that returns normally when fsync fails.</summary>
     [LibraryImport("libc.so.6", EntryPoint = "fsync", SetLastError = true)]

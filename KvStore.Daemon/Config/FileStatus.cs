@@ -8,6 +8,7 @@ internal readonly partial struct FileStatus
 {
     private const int CurrentDirectory = -100; // AT_FDCWD
     private const int NoFollow = 0x100; // AT_SYMLINK_NOFOLLOW
+    private const int EmptyPath = 0x1000; // AT_EMPTY_PATH
     private const uint BasicFields = 0x7ff; // STATX_BASIC_STATS
     private const uint BirthField = 0x800; // STATX_BTIME
 
@@ -22,6 +23,9 @@ internal readonly partial struct FileStatus
 
     [FieldOffset(32)]
     public readonly ulong Inode;
+
+    [FieldOffset(40)]
+    public readonly long Bytes;
 
     [FieldOffset(80)]
     private readonly Timestamp _born;
@@ -49,6 +53,10 @@ internal readonly partial struct FileStatus
 
     /// <summary>Returns the status of a path, without following a symbolic link. Returns null if statx fails.</summary>
     public static FileStatus? Of(string path) => Statx(CurrentDirectory, path, NoFollow, BasicFields | BirthField, out var status) == 0 ? status : null;
+
+    /// <summary>Returns null if the descriptor is closed.</summary>
+    public static FileStatus? Of(int descriptor) =>
+        Statx(descriptor, "", EmptyPath, BasicFields, out var status) == 0 ? status : null;
 
     [LibraryImport("libc.so.6", EntryPoint = "statx", StringMarshalling = StringMarshalling.Utf8)]
     private static partial int Statx(int directory, string path, int flags, uint wanted, out FileStatus status);

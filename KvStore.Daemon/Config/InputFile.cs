@@ -7,7 +7,7 @@ namespace KvStore.Daemon.Config;
 /// Opens the files that kvd and kvctl only read. <see cref="File.OpenRead"/> takes a shared flock and fails if it cannot have one,
 /// so any user who may read a file could keep kvd from reading it.
 /// </summary>
-internal static partial class InputFile
+internal static class InputFile
 {
     private const int ReadOnlyCloseOnExec = 0x80000;
 
@@ -28,7 +28,7 @@ internal static partial class InputFile
         if (Directory.Exists(path)) throw Failure(IsDirectory, path);
         while (true)
         {
-            var descriptor = Open(path, ReadOnlyCloseOnExec);
+            var descriptor = Libc.Open(path, ReadOnlyCloseOnExec);
             if (descriptor >= 0)
                 return new FileStream(new SafeFileHandle(descriptor, ownsHandle: true), FileAccess.Read, bufferBytes);
             if (Marshal.GetLastPInvokeError() is var errno and not Interrupted) throw Failure(errno, path);
@@ -59,7 +59,4 @@ internal static partial class InputFile
         NotPermitted or AccessDenied => new UnauthorizedAccessException(Marshal.GetPInvokeErrorMessage(errno)),
         _ => new IOException(Marshal.GetPInvokeErrorMessage(errno), errno),
     };
-
-    [LibraryImport("libc.so.6", EntryPoint = "open", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
-    private static partial int Open(string path, int flags);
 }

@@ -7,7 +7,7 @@ namespace KvStore.Daemon.Config;
 internal static unsafe partial class LoginUser
 {
     /// <summary>The user who has logged in, also behind sudo. Without a login session, it is the user of this process.</summary>
-    public static string Own => field ??= NameOf(LoginId() ?? UserId());
+    public static string Own => field ??= NameOf(LoginId() ?? Libc.EffectiveUser());
 
     /// <summary>Returns the number if the user has no name. A directory service may make it block.</summary>
     public static string NameOf(uint user)
@@ -33,7 +33,4 @@ internal static unsafe partial class LoginUser
 
     [LibraryImport("libc.so.6", EntryPoint = "getpwuid_r")]
     private static partial int FindUser(uint user, nint* entry, byte* buffer, nuint bytes, out nint found);
-
-    [LibraryImport("libc.so.6", EntryPoint = "geteuid")]
-    private static partial uint UserId();
 }

@@ -37,6 +37,7 @@ public sealed partial class EntryPointTests
         ["OsFileSystem.Open"] = "opens a path; the bytes are others' matter",
         ["OsFile.Read"] = "fills a buffer",
         ["Native.Open"] = "a system call",
+        ["Libc.Open"] = "a system call",
         ["NodeAddress"] = "a HostPort, which is a target, or the path of a socket",
         ["NodeConnection.OpenAsync"] = "gets the same addresses",
         ["FeedTable.Open"] = "looks a key up, and decodes nothing",

@@ -1,5 +1,6 @@
 using System.Net.Sockets;
 using System.Security.Cryptography;
+using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl.Framework.Children;
 using KvStore.Daemon.Systemd;
 using KvStore.Protocol.Services;
@@ -90,7 +91,7 @@ internal sealed class ProgramSocket : IDisposable
     /// <summary>Any local user can reach the socket. A brief sender may be gone, but has the user of kvctl.</summary>
     private static bool IsFromCommand(Datagram message)
     {
-        if (message.User == ProcessSyscalls.EffectiveUser()) return true;
+        if (message.User == Libc.EffectiveUser()) return true;
         var process = ProcessStatus.Of(message.Pid);
         while (process is { } child && child.Parent != Environment.ProcessId) process = ProcessStatus.Of(child.Parent);
         return process is not null;

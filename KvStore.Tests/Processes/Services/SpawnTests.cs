@@ -1,4 +1,5 @@
 using System.Text;
+using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl.Framework.Children;
 using NUnit.Framework;
 using Shouldly;
@@ -49,13 +50,13 @@ internal sealed class SpawnTests
             var descriptor = (int)interpreter.DangerousGetHandle();
 
             // The usual signal for a lease, SIGIO, would end the tests.
-            ProcessSyscalls.FileControl(descriptor, SetSignal, SigUrg).ShouldBe(0);
-            ProcessSyscalls.FileControl(descriptor, SetLease, WriteLease).ShouldBe(0);
+            Libc.FileControl(descriptor, SetSignal, SigUrg).ShouldBe(0);
+            Libc.FileControl(descriptor, SetLease, WriteLease).ShouldBe(0);
             using var child = new BackgroundProcess("dotnet", typeof(SpawnTests).Assembly.Location, Verb, $"{folder}/run");
             Eventually.Holds(() => child.Out.EndsWith('\n'));
             var failedThread = child.Pids()[0];
             Eventually.Holds(() => BackgroundProcess.StateOf(failedThread) is 'S' or null);
-            ProcessSyscalls.FileControl(descriptor, SetLease, NoLease).ShouldBe(0);
+            Libc.FileControl(descriptor, SetLease, NoLease).ShouldBe(0);
             (child.End().ExitCode, child.Out).ShouldBe((0, $"{failedThread}\nstarted\n"), child.Error);
         }
         finally

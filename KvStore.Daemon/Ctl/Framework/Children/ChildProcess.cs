@@ -165,7 +165,8 @@ internal static class ChildProcess
     private static FileStream InputFile(Action<Stream> write)
     {
         const int MemoryFileCloseOnExec = 1;
-        var file = new FileStream(new SafeFileHandle(Checked(CreateMemoryFile("input", MemoryFileCloseOnExec)), ownsHandle: true), FileAccess.Write, 1 << 16);
+        var descriptor = Checked(Libc.CreateMemoryFile("input", MemoryFileCloseOnExec));
+        var file = new FileStream(new SafeFileHandle(descriptor, ownsHandle: true), FileAccess.Write, 1 << 16);
         try
         {
             write(file);

@@ -91,7 +91,7 @@ internal sealed unsafe class Guard
         fixed (byte* name = Name) _ = ProcessControl(SetName, (nint)name, 0, 0, 0);
         BecomeSubreaper();
         using var channel = new GuardChannel(int.Parse(args[1], CultureInfo.InvariantCulture));
-        Checked(FileControl(channel.Descriptor, SetDescriptorFlags, DescriptorCloseOnExec));
+        Checked(Libc.FileControl(channel.Descriptor, SetDescriptorFlags, DescriptorCloseOnExec));
         channel.Send(new Guard(channel, long.Parse(args[2], CultureInfo.InvariantCulture)).Supervise(ChildEnvironment.OwnStrings("cmdline")[4..]));
         return 0;
     }
@@ -107,9 +107,9 @@ internal sealed unsafe class Guard
         Checked(Pipe(ends, CloseOnExec));
         foreach (var end in new ReadOnlySpan<int>(ends, 2))
         {
-            _ = FileControl(end, SetOwner, target);
-            _ = FileControl(end, SetSignal, SigKill);
-            _ = FileControl(end, SetStatusFlags, SignalDriven);
+            _ = Libc.FileControl(end, SetOwner, target);
+            _ = Libc.FileControl(end, SetSignal, SigKill);
+            _ = Libc.FileControl(end, SetStatusFlags, SignalDriven);
         }
     }
 
@@ -233,8 +233,8 @@ internal sealed unsafe class Guard
         return _timer;
     }
 
-    private static void Wait(Span<PollEntry> entries, int timeoutMs)
+    private static void Wait(Span<Libc.PollEntry> entries, int timeoutMs)
     {
-        fixed (PollEntry* first = entries) _ = Poll(first, (nuint)entries.Length, timeoutMs);
+        _ = Libc.Poll(entries, (nuint)entries.Length, timeoutMs);
     }
 }

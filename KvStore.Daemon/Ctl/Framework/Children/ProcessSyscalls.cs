@@ -37,9 +37,6 @@ internal static unsafe partial class ProcessSyscalls
 
     public static bool Exists(int pid) => Kill(pid, 0) == 0 || Marshal.GetLastPInvokeError() == NotPermitted;
 
-    [LibraryImport(Libc, EntryPoint = "geteuid")]
-    public static partial uint EffectiveUser();
-
     [LibraryImport(Libc, EntryPoint = "kill", SetLastError = true)]
     public static partial int Kill(int pid, int signal);
 
@@ -67,9 +64,6 @@ internal static unsafe partial class ProcessSyscalls
     [LibraryImport(Libc, EntryPoint = "access", SetLastError = true)]
     public static partial int Access(ReadOnlySpan<byte> path, int mode);
 
-    [LibraryImport(Libc, EntryPoint = "fcntl", SetLastError = true)]
-    public static partial int FileControl(int descriptor, int command, nint argument);
-
     [LibraryImport(Libc, EntryPoint = "pipe2", SetLastError = true)]
     public static partial int Pipe(int* ends, int flags);
 
@@ -85,12 +79,6 @@ internal static unsafe partial class ProcessSyscalls
     [LibraryImport(Libc, EntryPoint = "read")]
     public static partial nint Read(int descriptor, void* bytes, nint count);
 
-    [LibraryImport(Libc, EntryPoint = "poll")]
-    public static partial int Poll(PollEntry* entries, nuint count, int timeoutMs);
-
-    [LibraryImport(Libc, EntryPoint = "memfd_create", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
-    public static partial int CreateMemoryFile(string name, int flags);
-
     [LibraryImport(Libc, EntryPoint = "signalfd", SetLastError = true)]
     public static partial int OpenSignals(int descriptor, in SignalSet signals, int flags);
 
@@ -102,10 +90,6 @@ internal static unsafe partial class ProcessSyscalls
 
     [LibraryImport(Libc, EntryPoint = "clock_gettime")]
     private static partial int GetTime(int clock, long* time);
-
-    /// <summary>A struct pollfd that asks whether a descriptor is readable.</summary>
-    [StructLayout(LayoutKind.Sequential, Size = 8)]
-    internal readonly record struct PollEntry(int Descriptor, short Events = 1);
 
     /// <summary>A sigset_t. Linux uses only its first 64 bits.</summary>
     [StructLayout(LayoutKind.Sequential, Size = 128)]

@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using KvStore.Daemon.Config;
 using Microsoft.Win32.SafeHandles;
 
 namespace KvStore.Daemon.Ctl.Framework.Children;
@@ -6,7 +7,7 @@ namespace KvStore.Daemon.Ctl.Framework.Children;
 /// <summary>The terminal's settings before a child starts. A child that dies at a prompt leaves the echo off.</summary>
 internal sealed partial class TerminalEcho : IDisposable
 {
-    private const string Libc = "libc.so.6";
+    private const string Library = "libc.so.6";
 
     /// <summary>The size of struct termios in words, the index of its c_lflag, and the bit ECHO.</summary>
     private const int Words = 15, LocalFlags = 3, Echo = 8;
@@ -15,7 +16,7 @@ internal sealed partial class TerminalEcho : IDisposable
     private const int DiscardInput = 2;
 
     private readonly SafeFileHandle _terminal =
-        new(OpenPath("/dev/tty", ProcessSyscalls.CloseOnExec | ProcessSyscalls.NonBlocking), ownsHandle: true);
+        new(Libc.Open("/dev/tty", ProcessSyscalls.CloseOnExec | ProcessSyscalls.NonBlocking), ownsHandle: true);
 
     private readonly int[] _before = new int[Words];
 
@@ -32,12 +33,9 @@ internal sealed partial class TerminalEcho : IDisposable
 
     public void Dispose() => _terminal.Dispose();
 
-    [LibraryImport(Libc, EntryPoint = "open", StringMarshalling = StringMarshalling.Utf8)]
-    private static partial int OpenPath(string path, int flags);
-
-    [LibraryImport(Libc, EntryPoint = "tcgetattr")]
+    [LibraryImport(Library, EntryPoint = "tcgetattr")]
     private static partial int GetSettings(SafeHandle terminal, Span<int> settings);
 
-    [LibraryImport(Libc, EntryPoint = "tcsetattr")]
+    [LibraryImport(Library, EntryPoint = "tcsetattr")]
     private static partial int SetSettings(SafeHandle terminal, int when, ReadOnlySpan<int> settings);
 }

@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using KvStore.Daemon.Backup;
+using KvStore.Daemon.Config;
 
 namespace KvStore.Daemon.Ctl.Framework.Output;
 
@@ -38,8 +39,7 @@ internal sealed partial class DescriptorStream(int descriptor, bool dispensable 
         var thread = new Thread(() =>
         {
             // poll(2) reports errors and hang-ups without being asked for any event.
-            var wait = new PollDescriptor { Descriptor = descriptor };
-            while (Poll(ref wait, 1, -1) < 0)
+            while (Libc.Poll([new(descriptor, Events: 0)], 1, -1) < 0)
                 if (Marshal.GetLastPInvokeError() != InterruptedError) return;
             closed.Cancel();
         });
@@ -101,8 +101,7 @@ internal sealed partial class DescriptorStream(int descriptor, bool dispensable 
                 return true;
             case TryAgainError:
                 // Another process made the shared descriptor non-blocking. Its flags are not ours to change, so this waits.
-                var wait = new PollDescriptor { Descriptor = descriptor, Events = WritableEvent };
-                _ = Poll(ref wait, 1, -1);
+                _ = Libc.Poll([new(descriptor, WritableEvent)], 1, -1);
                 return true;
             case var _ when dispensable:
                 return false;
@@ -115,15 +114,4 @@ internal sealed partial class DescriptorStream(int descriptor, bool dispensable 
 
     [LibraryImport("libc.so.6", EntryPoint = "write", SetLastError = true)]
     private static partial nint Write(int descriptor, ReadOnlySpan<byte> bytes, nint count);
-
-    [LibraryImport("libc.so.6", EntryPoint = "poll", SetLastError = true)]
-    private static partial int Poll(ref PollDescriptor descriptors, nuint count, int timeoutMs);
-
-    [StructLayout(LayoutKind.Sequential)]
-    private struct PollDescriptor
-    {
-        public int Descriptor;
-        public short Events;
-        public short Returned;
-    }
 }

@@ -1,4 +1,4 @@
-using System.Runtime.InteropServices;
+using KvStore.Daemon.Config;
 
 namespace KvStore.Daemon.Ctl.Framework.Output;
 
@@ -6,7 +6,7 @@ namespace KvStore.Daemon.Ctl.Framework.Output;
 /// A process may be started with descriptor 0, 1 or 2 closed. The next file that it opens then gets that number: input would be read from /dev/urandom,
 /// and output would be written into a socket or a data file.
 /// </summary>
-internal static partial class StandardDescriptors
+internal static class StandardDescriptors
 {
     private const int GetFlags = 1;
     private const int CloseOnExec = 1;
@@ -20,11 +20,11 @@ internal static partial class StandardDescriptors
         for (var descriptor = 0; descriptor < s_wasClosed.Length; descriptor++)
         {
             // A descriptor with this flag cannot have been inherited: the runtime has opened it before Main.
-            var flags = Control(descriptor, GetFlags);
+            var flags = Libc.FileControl(descriptor, GetFlags, 0);
             s_wasClosed[descriptor] = flags < 0 || (flags & CloseOnExec) != 0;
 
             // open(2) returns the lowest free number, which is this one.
-            if (flags < 0) _ = Open("/dev/null", ReadWrite);
+            if (flags < 0) _ = Libc.Open("/dev/null", ReadWrite);
         }
     }
 
@@ -32,10 +32,4 @@ internal static partial class StandardDescriptors
 
     /// <summary>The descriptor; or -1, on which every call fails, if it was closed at the start.</summary>
     public static int OrInvalid(int descriptor) => WasClosed(descriptor) ? -1 : descriptor;
-
-    [LibraryImport("libc.so.6", EntryPoint = "fcntl")]
-    private static partial int Control(int descriptor, int command);
-
-    [LibraryImport("libc.so.6", EntryPoint = "open", StringMarshalling = StringMarshalling.Utf8)]
-    private static partial int Open(string path, int flags);
 }

@@ -1,17 +1,18 @@
 using System.Runtime.InteropServices;
+using KvStore.Daemon.Config;
 using Microsoft.Win32.SafeHandles;
 
 namespace KvStore.Daemon.Ctl.Framework.Secrets;
 
 /// <summary>A file on no disk, for a child that wants a path. Each child that starts meanwhile inherits it.</summary>
-internal sealed partial class MemoryFile : IDisposable
+internal sealed class MemoryFile : IDisposable
 {
     private readonly SafeFileHandle _handle;
 
     /// <exception cref="IOException">The kernel refuses it.</exception>
     public MemoryFile(ReadOnlySpan<byte> content)
     {
-        var descriptor = Create("kvctl", flags: 0);
+        var descriptor = Libc.CreateMemoryFile("kvctl", flags: 0);
         if (descriptor < 0) throw new IOException($"memfd_create: {Marshal.GetLastPInvokeErrorMessage()}");
         _handle = new SafeFileHandle(descriptor, ownsHandle: true);
         Location = $"/proc/self/fd/{descriptor}";
@@ -23,7 +24,4 @@ internal sealed partial class MemoryFile : IDisposable
     public string Location { get; }
 
     public void Dispose() => _handle.Dispose();
-
-    [LibraryImport("libc.so.6", EntryPoint = "memfd_create", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
-    private static partial int Create(string name, uint flags);
 }
