@@ -65,14 +65,6 @@ internal sealed class DocumentWriter : IDisposable
         return this;
     }
 
-    /// <summary>A fraction, rounded to the given digits; null if there is none.</summary>
-    public DocumentWriter Fraction(string name, double? value, int digits)
-    {
-        if (value is { } known) Json.WriteNumber(name, Math.Round(known, digits));
-        else Json.WriteNull(name);
-        return this;
-    }
-
     /// <summary>A 64-bit number, as a string; null if there is none.</summary>
     public DocumentWriter Wide(string name, ulong? value) => Text(name, value?.ToString(CultureInfo.InvariantCulture));
 
@@ -81,14 +73,6 @@ internal sealed class DocumentWriter : IDisposable
     {
         Json.WritePropertyName(name);
         return BytesValue(bytes);
-    }
-
-    public DocumentWriter BytesList(string name, IEnumerable<ReadOnlyMemory<byte>> values)
-    {
-        Json.WriteStartArray(name);
-        foreach (var value in values) BytesValue(value.Span);
-        Json.WriteEndArray();
-        return this;
     }
 
     public DocumentWriter BytesValue(ReadOnlySpan<byte> bytes)
