@@ -19,10 +19,11 @@ internal sealed record AuditSetting(IReadOnlyList<byte[]> Prefixes)
     public uint Digest => Prefixes.Count == 0 ? 0 : 1 | BinaryPrimitives.ReadUInt32LittleEndian(
         SHA256.HashData([.. Prefixes.SelectMany(prefix => prefix.Append((byte)','))]));
 
-    /// <summary>It refuses patterns and quotes, because such a prefix would silently match no key.</summary>
+    /// <summary>It refuses patterns, quotes and Latin-1, because such a prefix would silently match no key.</summary>
     /// <exception cref="ConfigException">The value is invalid.</exception>
     public static AuditSetting Of(ConfigValue value)
     {
+        if (value.Text.Contains('\uFFFD')) throw ConfigValues.Refuse(value, "UTF-8 text");
         var words = ConfigValues.ListOf(value);
         if (words.Length > MaxPrefixes || words.Any(word => word != AllKeys && word.AsSpan().ContainsAny("*'\"")))
         {

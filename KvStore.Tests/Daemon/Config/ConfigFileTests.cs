@@ -113,6 +113,7 @@ public sealed class ConfigFileTests
     {
         Load("# größe\n[node]\nname = n1", Encoding.Latin1).NodeName.ShouldBe("n1");
         Refused("[node]\ndata_dir = /größe", Encoding.Latin1).ShouldContain("line 2) cannot be used: it must be UTF-8 text");
+        Refused("[audit]\nprefixes = größe/", Encoding.Latin1).ShouldContain("it must be UTF-8 text");
         Refused("[node]", new UnicodeEncoding(bigEndian: false, byteOrderMark: false)).ShouldContain("line 1 has a zero byte");
     }
 
