@@ -15,14 +15,17 @@ internal sealed class TlsHandshakePool(IScheduler scheduler, int threads, bool i
 
     public static int DefaultThreads => Math.Clamp(Environment.ProcessorCount / 2, 1, 8);
 
-    /// <summary>Completes on one of the threads, where the caller runs until its next await. Cancelled if the connection is closed by then.</summary>
+    /// <summary>
+    /// Completes on one of the threads, where the caller runs until its next await. The first step is cancelled if the
+    /// connection is closed by then. Later steps still run, because a client closes right after its alert.
+    /// </summary>
     /// <param name="host">From <see cref="MemberHosts.CallerAt"/>.</param>
     /// <param name="isMember">The members' hosts get a third of all turns, however many other hosts call.</param>
     /// <param name="hasBegun">The later steps of a handshake do not wait behind the first steps of others.</param>
     public async Task TurnAsync(ulong host, bool isMember, Func<bool> isClosed, bool hasBegun = false)
     {
         var isOpen = await _pool.SwitchTo(isMember ? 1UL : hasBegun ? 2UL : 0UL, host);
-        if (!isOpen || isClosed()) throw new OperationCanceledException();
+        if (!isOpen || (!hasBegun && isClosed())) throw new OperationCanceledException();
     }
 
     public void Dispose() => _pool.Dispose();

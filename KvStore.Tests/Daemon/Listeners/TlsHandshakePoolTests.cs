@@ -12,7 +12,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Listeners;
 
-public sealed class TlsHandshakePoolTests
+internal sealed class TlsHandshakePoolTests
 {
     private SimScheduler _scheduler = null!;
     private TlsHandshakePool _handshakeThreads = null!;
@@ -49,6 +49,14 @@ public sealed class TlsHandshakePoolTests
         isClosed = true;
         RunUntil(turn);
         turn.IsCanceled.ShouldBeTrue();
+    }
+
+    [Test]
+    public void The_alert_of_a_client_that_has_closed_is_still_read()
+    {
+        var turn = _handshakeThreads.TurnAsync(host: 1, isMember: false, isClosed: () => true, hasBegun: true);
+        RunUntil(turn);
+        turn.IsCompletedSuccessfully.ShouldBeTrue();
     }
 
     [Test]
