@@ -1,5 +1,6 @@
 using KvStore.Bench.Emulation;
 using KvStore.Tests.Chaos.Runs;
+using KvStore.Tests.Harness;
 using KvStore.Tests.Processes;
 using KvStore.Tests.Processes.Failures;
 using KvStore.Tests.Processes.Services;
@@ -13,6 +14,8 @@ namespace KvStore.Tests;
 /// <summary>`KvStore.Tests VERB ...` runs what is too long for a test; anything else goes to the test runner.</summary>
 internal static class Program
 {
+    private const string CostsVariable = "KVD_TEST_COSTS";
+
     public static Task<int> Main(string[] args) => args switch
     {
         ["simulate", ..] => Task.FromResult(SimulateCommand.Run(args.AsSpan(1))),
@@ -28,9 +31,14 @@ internal static class Program
 
     private static async Task<int> RunTestsAsync(string[] args)
     {
+        // The runners that tests start must not write the file, too.
+        var costs = Environment.GetEnvironmentVariable(CostsVariable);
+        Environment.SetEnvironmentVariable(CostsVariable, null);
         var builder = await TestApplication.CreateBuilderAsync(args);
         SelfRegisteredExtensions.AddSelfRegisteredExtensions(builder, args);
         using var tests = await builder.BuildAsync();
-        return await tests.RunAsync();
+        var status = await tests.RunAsync();
+        if (costs is not null) CpuLedger.Save(costs);
+        return status;
     }
 }

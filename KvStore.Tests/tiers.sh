@@ -2,7 +2,7 @@
 # Runs a tier of tests in two groups, and sums up their results. build.sh sources it.
 
 # run_group FOLDER NAME WORKERS FILTER [arguments]: runs the tests that match.
-# It leaves NAME.log and the durations (NAME/*.xml) in FOLDER.
+# It leaves NAME.log, the durations (NAME/*.xml) and the CPU times (NAME.cpu) in FOLDER.
 run_group() {
   local results=$1/$2 filter=$4
   local settings="<TestOutputXml>$results</TestOutputXml><NumberOfTestWorkers>$3</NumberOfTestWorkers>"
@@ -10,7 +10,7 @@ run_group() {
   echo "<RunSettings><NUnit>$settings</NUnit></RunSettings>" > "$results.runsettings"
   # Status 8 means that no test matched, which a filter may cause in one of the groups.
   # Without write-xor-execute, the managed programs of the tests start sooner. Native programs do not read the variable.
-  DOTNET_EnableWriteXorExecute=0 \
+  KVD_TEST_COSTS=$results.cpu DOTNET_EnableWriteXorExecute=0 \
     dotnet KvStore.Tests/bin/Release/net11.0/KvStore.Tests.dll --no-ansi --ignore-exit-code 8 \
     --settings "$results.runsettings" --filter "$filter" "$@" 2>&1 | tee "$results.log"
 }
@@ -48,11 +48,15 @@ skips() {
     sub(/^skipped /, "") && sub(/ \([0-9][0-9dhms ]*\)$/, "") { name = $0 }' "$1"/{in-memory,real-time}.log
 }
 
-# print_slowest FOLDER
-print_slowest() {
-  echo "== The slowest fixtures, in seconds. All durations are in $1"
+# print_costs FOLDER: leaves the table of all fixtures in FOLDER/costs.txt, and prints the dearest by each measure.
+print_costs() {
   find "$1" -name '*.xml' -exec cat {} + |
-    sed -nE 's/.*<test-suite type="TestFixture".* fullname="KvStore\.Tests\.([^"]*)".* duration="([0-9]+).*/\2\t\1/p' | sort -rn | sed -n 1,15p
+    sed -nE 's/.*<test-suite type="TestFixture".* classname="([^"]*)".* duration="([0-9]+).*/\1 0 \2/p' |
+    cat - "$1"/*.cpu | awk '
+      { sub(/^KvStore.Tests./, ""); cpu[$1] += $2; wall[$1] += $3 }
+      END { for (name in cpu) printf "%5d %5d  %s\n", cpu[name], wall[name], name }' | sort -rn > "$1/costs.txt" || true
+  printf '%s\n' "== The dearest fixtures, in seconds. All are in $1/costs.txt" "  CPU  wall"
+  sort -rnu -k 1,1 -k 2,2 <(head -n 15 "$1/costs.txt") <(sort -rn -k 2 "$1/costs.txt" | sed -n 1,15p)
 }
 
 # print_failures FOLDER: often only the end of a long run is kept, so this repeats each failure briefly and lists the names last.
@@ -134,7 +138,7 @@ run_tests() {
     wait "$in_memory" || status=$?
   fi
 
-  print_slowest "$results"
+  print_costs "$results"
   echo "== Took $((SECONDS / 60)) min $((SECONDS % 60)) s, build included"
   if [[ $name == short ]]; then
     echo "Left out: the native executables, almost all tests of real processes, most random seeds, upgrades, chaos, planted bugs,"

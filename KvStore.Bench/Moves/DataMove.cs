@@ -16,9 +16,9 @@ internal static class DataMove
     public static async Task RunAsync(KvdCluster cluster, Func<Task> begin, Action look, CancellationToken cancellation)
     {
         await using KvClient client = await KvClient.ConnectAsync(new KvClientOptions { Endpoints = cluster.Endpoints, CoordinatorOnly = true }, cancellation);
-        ulong before = (await client.TopologyAsync(cancellation: cancellation)).Version;
+        ulong before = (await client.Admin.TopologyAsync(cancellation: cancellation)).Version;
         await begin();
-        while (!HasEnded(await client.TopologyAsync(cancellation: cancellation), before))
+        while (!HasEnded(await client.Admin.TopologyAsync(cancellation: cancellation), before))
         {
             look();
             await Task.Delay(LookEvery, cancellation);

@@ -1,7 +1,7 @@
 namespace KvStore.Core.Io;
 
 /// <summary>A file operation failed. Callers refuse the work, or stop the node. Only after a shortage do they try again.</summary>
-public sealed class DiskException(string call, string path, int errno, string reason)
+internal sealed class DiskException(string call, string path, int errno, string reason)
     : IOException($"{call} of {path} failed: {reason} (errno {errno})")
 {
     public string Call { get; } = call;
@@ -20,13 +20,13 @@ public sealed class DiskException(string call, string path, int errno, string re
 }
 
 /// <summary>A newer release wrote something that this one does not know. Nothing is corrupt.</summary>
-public sealed class NewerReleaseException(string message) : IOException(message);
+internal sealed class NewerReleaseException(string message) : IOException(message);
 
 /// <summary>A replica's records are not what they should be, although no file is corrupt.</summary>
-public sealed class DivergenceException(string message) : IOException(message);
+internal sealed class DivergenceException(string message) : IOException(message);
 
 /// <summary>Bytes on disk have a wrong checksum or a wrong structure. Names the file and the offset.</summary>
-public sealed class CorruptionException(string path, long offset, string what)
+internal sealed class CorruptionException(string path, long offset, string what)
     : IOException($"{path} is corrupt at offset {offset}: {what}")
 {
     public string Path { get; } = path;

@@ -9,7 +9,7 @@ namespace KvStore.Core.Io;
 /// <summary>The event loops of a node. Each owns some of its partitions, and serves some of its connections.</summary>
 /// <param name="count">The number of loops, see <see cref="CountFor"/>.</param>
 /// <param name="onFatal">See <see cref="EventLoop"/>.</param>
-public sealed class EventLoops(int count, Action<Exception> onFatal) : IDisposable
+internal sealed class EventLoops(int count, Action<Exception> onFatal) : IDisposable
 {
     private const int Most = 16;
 

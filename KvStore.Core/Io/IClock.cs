@@ -1,7 +1,7 @@
 namespace KvStore.Core.Io;
 
 /// <summary>The clock seam. Any thread.</summary>
-public interface IClock
+internal interface IClock
 {
     /// <summary>Nanoseconds since boot, including suspend (CLOCK_BOOTTIME). Never runs backwards. For timeouts and staleness.</summary>
     long BootTimeNs { get; }

@@ -1,6 +1,6 @@
 namespace KvStore.Core.Io;
 
-public enum FileOpenMode
+internal enum FileOpenMode
 {
     /// <summary>The file must exist; read only.</summary>
     Read,
@@ -19,7 +19,7 @@ public enum FileOpenMode
 /// The only way to the disk. The real one is <c>OsFileSystem</c>. Simulations use a disk that loses, tears and refuses data. Paths are absolute.
 /// Every failure is a <see cref="DiskException"/> that names the call, the path and the errno.
 /// </summary>
-public interface IFileSystem
+internal interface IFileSystem
 {
     IFile Open(string path, FileOpenMode mode);
 
@@ -50,7 +50,7 @@ public interface IFileSystem
 }
 
 /// <summary>An open file. Any threads may read at the same time. Writes and syncs have one owner at a time.</summary>
-public interface IFile : IDisposable
+internal interface IFile : IDisposable
 {
     string Path { get; }
 

@@ -1,7 +1,7 @@
 namespace KvStore.Core.Io;
 
 /// <summary>A piece of work that can be queued without allocation.</summary>
-public interface IWorkItem
+internal interface IWorkItem
 {
     void Execute();
 }
@@ -10,7 +10,7 @@ public interface IWorkItem
 /// The thread seam. Everything in Core that does not run on its caller's thread uses this. In production there are event loops, the thread
 /// pool and a few dedicated threads. In a simulation, one loop runs everything.
 /// </summary>
-public interface IScheduler
+internal interface IScheduler
 {
     /// <summary>Runs <paramref name="item"/> soon, on a thread of the pool.</summary>
     void Post(IWorkItem item);
@@ -45,7 +45,7 @@ public interface IScheduler
 }
 
 /// <summary>See <see cref="IScheduler.CreateLane"/>. Dispose waits for the queued items, and then ends the thread.</summary>
-public interface ILane : IDisposable
+internal interface ILane : IDisposable
 {
     void Post(IWorkItem item);
 

@@ -1,7 +1,7 @@
 namespace KvStore.Core.Io;
 
 /// <summary>How many files and sockets this process may have open (RLIMIT_NOFILE).</summary>
-public static unsafe class OpenFileLimit
+internal static unsafe class OpenFileLimit
 {
     private const int NumberOfOpenFiles = 7;
 

@@ -1,5 +1,5 @@
 using System.Runtime.InteropServices;
-using KvStore.Protocol.Snapshots;
+using KvStore.Core.WriteBack;
 
 namespace KvStore.Core.Io;
 

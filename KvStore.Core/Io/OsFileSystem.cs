@@ -10,7 +10,7 @@ namespace KvStore.Core.Io;
 /// Called when a writer gets no descriptor (EMFILE, ENFILE). Nothing has changed on the disk then. It waits a moment and returns true to try again, or
 /// returns false to fail. Readers always fail at once.
 /// </param>
-public sealed class OsFileSystem(Func<DiskException, bool>? waitForDescriptor = null) : IFileSystem
+internal sealed class OsFileSystem(Func<DiskException, bool>? waitForDescriptor = null) : IFileSystem
 {
     private const uint FileMode = 0b110_100_000; // rw-r-----
     private const uint DirectoryMode = 0b111_101_000; // rwxr-x---

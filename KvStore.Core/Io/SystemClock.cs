@@ -3,7 +3,7 @@ using System.IO.Hashing;
 namespace KvStore.Core.Io;
 
 /// <summary>The clocks of the host, read without a system call and without allocation.</summary>
-public sealed class SystemClock : IClock
+internal sealed class SystemClock : IClock
 {
     public long BootTimeNs => Read(Native.ClockBootTime, out var nanoseconds) * 1_000_000_000 + nanoseconds;
 

@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
 using KvStore.Core.Io.Loops;
-using KvStore.Protocol.Wire;
+using KvStore.Protocol.Links;
 
 namespace KvStore.Core.Io;
 
@@ -9,7 +9,7 @@ namespace KvStore.Core.Io;
 /// node's state can no longer be trusted. Then <paramref name="onFatal"/> is called, which must stop the node. Any thread may call it, more than once.
 /// </summary>
 /// <param name="loops">For shards. Null: they run on the thread pool, too.</param>
-public sealed class ThreadPoolScheduler(Action<Exception> onFatal, EventLoops? loops = null) : IScheduler
+internal sealed class ThreadPoolScheduler(Action<Exception> onFatal, EventLoops? loops = null) : IScheduler
 {
     private readonly ConcurrentQueue<PooledWork> _idle = new();
     private readonly SystemClock _clock = new();

@@ -4,7 +4,7 @@ namespace KvStore.Core.Io;
 /// The common beat of the process's periodic checks. Each timer that fires alone wakes several threads of the runtime, which costs an idle node more than the
 /// check itself. Timers that are due at the same moment share those wake-ups.
 /// </summary>
-public static class WholeSeconds
+internal static class WholeSeconds
 {
     /// <summary>The time until the next beat, by the clock of the runtime's timers. It is above zero and at most a second.</summary>
 #pragma warning disable RS0030 // Only the daemon uses these timers, and they do not follow IClock.

@@ -1,7 +1,7 @@
 namespace KvStore.Core.Io;
 
 /// <summary>A closure as a work item, for paths that are not hot.</summary>
-public sealed class WorkItem(Action action) : IWorkItem
+internal sealed class WorkItem(Action action) : IWorkItem
 {
     public void Execute() => action();
 }

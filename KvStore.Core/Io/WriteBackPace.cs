@@ -1,4 +1,4 @@
-using KvStore.Protocol.Snapshots;
+using KvStore.Core.WriteBack;
 
 namespace KvStore.Core.Io;
 

@@ -1,3 +1,4 @@
+using KvStore.Core.Health;
 using KvStore.Core.Io;
 using KvStore.Core.Node.Cluster.FailureDetection;
 using KvStore.Core.Node.Cluster.Health;
@@ -25,7 +26,6 @@ using KvStore.Core.Raft;
 using KvStore.Core.Ring;
 using KvStore.Core.Storage;
 using KvStore.Core.Storage.Wal;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Core.Node;
@@ -34,7 +34,7 @@ namespace KvStore.Core.Node;
 /// One node of a cluster: storage engine, WAL, replicas, heartbeats, background services, and the coordinator for requests. It opens with a data directory and
 /// a topology, and reaches the outside world only through its <see cref="NodeSeams"/>.
 /// </summary>
-public sealed class KvNode : IPeerListener, IDisposable
+internal sealed class KvNode : IPeerListener, IDisposable
 {
     /// <summary>The number of gets that may wait for the disk at once. A disk serves parallel reads faster than sequential ones.</summary>
     private const int ClientReadThreads = 8;

@@ -8,6 +8,6 @@ namespace KvStore.Core.Node;
 /// <summary>
 /// A node's dependencies on the outside world. A simulation replaces them to run many whole nodes in one process.
 /// </summary>
-public sealed record NodeSeams(
+internal sealed record NodeSeams(
     IFileSystem FileSystem, IClock Clock, IScheduler Scheduler, IPeerTransport Transport, INodeLog Log,
     INodeObserver Observer, Prng Random, Action<Exception> Fatal);

@@ -1,6 +1,6 @@
+using KvStore.Core.Health;
 using KvStore.Core.Io;
 using KvStore.Core.Node.Runtime;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Core.Node;
@@ -10,7 +10,7 @@ namespace KvStore.Core.Node;
 /// the only copy of acknowledged writes.
 /// </summary>
 /// <param name="message">A sentence without the full stop, for the operator.</param>
-public sealed class DivergedLogException(string message) : Exception(message)
+internal sealed class DivergedLogException(string message) : Exception(message)
 {
     internal static DivergedLogException OfWitness(IEnumerable<string> names) => new(
         $"{Spoken.And(names)} ran on an old copy of the data directory while this node was away, so only this node may have some acknowledged writes. "
@@ -18,11 +18,11 @@ public sealed class DivergedLogException(string message) : Exception(message)
 }
 
 /// <summary>This process runs on a cloned directory, while another process runs as the member that owns the original.</summary>
-public sealed class ClonedDirectoryException(string message) : Exception(message);
+internal sealed class ClonedDirectoryException(string message) : Exception(message);
 
 /// <summary>This node was removed from the cluster.</summary>
 /// <param name="name">The node's name.</param>
-public sealed class RemovedException(string name)
+internal sealed class RemovedException(string name)
     : Exception($"{name} was removed from the cluster. To use this host again, empty its data directory, start kvd, and type 'sudo kvctl cluster join'");
 
 /// <summary>Maps a peer's permanent refusal to the exception that stops this node.</summary>

@@ -11,7 +11,7 @@ namespace KvStore.Core.Node;
 /// The starts that a removed member has admitted. It gets no more peer connections, but it may be the only node that can prove an old copy, and the only one
 /// with the writes that the copy lacks (see <see cref="OldCopyDetector"/>).
 /// </summary>
-public sealed class RemovedWitness
+internal sealed class RemovedWitness
 {
     private readonly KnownStarts _history;
 

@@ -1,7 +1,7 @@
 namespace KvStore.Core.Primitives;
 
 /// <summary>A member of the cluster. The number comes from `cluster init` or join, starts at 1, and is never used again. 0 means "no node".</summary>
-public readonly record struct NodeId(ushort Value) : IComparable<NodeId>
+internal readonly record struct NodeId(ushort Value) : IComparable<NodeId>
 {
     public bool IsNone => Value == 0;
 
@@ -11,7 +11,7 @@ public readonly record struct NodeId(ushort Value) : IComparable<NodeId>
 }
 
 /// <summary>One of the P partitions of the key space, 0 to P-1 (P is at most 4,096).</summary>
-public readonly record struct PartitionId(ushort Value) : IComparable<PartitionId>
+internal readonly record struct PartitionId(ushort Value) : IComparable<PartitionId>
 {
     public int CompareTo(PartitionId other) => Value.CompareTo(other.Value);
 
@@ -19,7 +19,7 @@ public readonly record struct PartitionId(ushort Value) : IComparable<PartitionI
 }
 
 /// <summary>A Raft term (Ongaro, "In Search of an Understandable Consensus Algorithm", section 5.1). 0 means "before any election".</summary>
-public readonly record struct Term(ulong Value) : IComparable<Term>
+internal readonly record struct Term(ulong Value) : IComparable<Term>
 {
     public static readonly Term Zero;
 
@@ -39,7 +39,7 @@ public readonly record struct Term(ulong Value) : IComparable<Term>
 }
 
 /// <summary>A position in one partition's log. The first entry has index 1. 0 means "before the log".</summary>
-public readonly record struct LogIndex(ulong Value) : IComparable<LogIndex>
+internal readonly record struct LogIndex(ulong Value) : IComparable<LogIndex>
 {
     /// <summary>More entries than a partition gets between two forced recoveries. Each continues at a later multiple of this.</summary>
     internal const ulong PerRecovery = 1UL << 40;
@@ -82,7 +82,7 @@ public readonly record struct LogIndex(ulong Value) : IComparable<LogIndex>
 /// The three replicas of a new cluster have the ids 1, 2 and 3. Every later id says at which place in the partition's log the replica was added. So a
 /// greater id is a later replica, and no id is given twice.
 /// </remarks>
-public readonly record struct ReplicaId(ulong Value) : IComparable<ReplicaId>
+internal readonly record struct ReplicaId(ulong Value) : IComparable<ReplicaId>
 {
     public static readonly ReplicaId None;
 
@@ -107,7 +107,7 @@ public readonly record struct ReplicaId(ulong Value) : IComparable<ReplicaId>
 /// A log sequence number of the node's write-ahead log. Each record has one, and they strictly increase during the life of the data directory. 0
 /// means "nothing".
 /// </summary>
-public readonly record struct Lsn(ulong Value) : IComparable<Lsn>
+internal readonly record struct Lsn(ulong Value) : IComparable<Lsn>
 {
     public static readonly Lsn Zero;
 

@@ -4,10 +4,10 @@ using System.Runtime.CompilerServices;
 namespace KvStore.Core.Primitives;
 
 /// <summary>A condition that the code relies on is not true, so the state of the node can no longer be trusted.</summary>
-public sealed class InvariantException(string message) : Exception(message);
+internal sealed class InvariantException(string message) : Exception(message);
 
 /// <summary>Assertions that stay on in production.</summary>
-public static class Invariant
+internal static class Invariant
 {
     public static void Check(
         [DoesNotReturnIf(false)] bool condition, [CallerArgumentExpression(nameof(condition))] string? expression = null)

@@ -6,7 +6,7 @@ namespace KvStore.Core.Primitives;
 /// The only source of randomness in Core: xoshiro256** 1.0 (Blackman and Vigna, 2018), seeded through SplitMix64,
 /// so that a node replays exactly from its seed. Not for secrets. One owner, not thread-safe.
 /// </summary>
-public sealed class Prng
+internal sealed class Prng
 {
     private ulong _s0;
     private ulong _s1;

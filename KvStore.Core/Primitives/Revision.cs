@@ -3,7 +3,7 @@ using System.Globalization;
 namespace KvStore.Core.Primitives;
 
 /// <summary>The place of a write in its partition's log: term.index.</summary>
-public readonly record struct Version(Term Term, LogIndex Index) : IComparable<Version>
+internal readonly record struct Version(Term Term, LogIndex Index) : IComparable<Version>
 {
     public int CompareTo(Version other)
     {
@@ -26,7 +26,7 @@ public readonly record struct Version(Term Term, LogIndex Index) : IComparable<V
 /// A hybrid logical clock reading (Kulkarni et al., "Logical Physical Clocks", 2014): milliseconds since the Unix epoch in the upper 48 bits, and a
 /// counter in the lower 16. The node id breaks ties.
 /// </summary>
-public readonly record struct HybridTimestamp(ulong Ticks, NodeId Node) : IComparable<HybridTimestamp>
+internal readonly record struct HybridTimestamp(ulong Ticks, NodeId Node) : IComparable<HybridTimestamp>
 {
     public long WallMs => HybridTime.MsOf(Ticks);
 
@@ -50,7 +50,7 @@ public readonly record struct HybridTimestamp(ulong Ticks, NodeId Node) : ICompa
 }
 
 /// <summary>What identifies one state of a record: its version and its timestamp. Text form: <c>term.index@wallms.logical.node</c>.</summary>
-public readonly record struct Revision(Version Version, HybridTimestamp Timestamp)
+internal readonly record struct Revision(Version Version, HybridTimestamp Timestamp)
 {
     public static readonly Revision None;
 

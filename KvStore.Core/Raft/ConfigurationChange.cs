@@ -12,7 +12,7 @@ namespace KvStore.Core.Raft;
 /// sure to be known: a log that holds the removal proves that (<see cref="ReplicaLog"/>). Without this, two of three voters could come back from a
 /// power cut with a joint configuration that needs the replaced one.
 /// </remarks>
-public readonly record struct ConfigurationChange
+internal readonly record struct ConfigurationChange
 {
     private ConfigurationChange(ConfigurationChangeKind kind, Member member, ImmutableArray<Member> voters)
     {

@@ -1,7 +1,7 @@
 namespace KvStore.Core.Raft;
 
 /// <summary>The changes a group can make to its own configuration.</summary>
-public enum ConfigurationChangeKind : byte
+internal enum ConfigurationChangeKind : byte
 {
     /// <summary>Adds a member that receives the log and does not vote.</summary>
     AddLearner = 1,

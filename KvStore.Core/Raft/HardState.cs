@@ -6,4 +6,4 @@ namespace KvStore.Core.Raft;
 /// What must survive a crash in addition to the log: the term, and the replica that got the vote in it (None if this replica has not voted). The commit index
 /// only saves work (Raft paper, figure 2).
 /// </summary>
-public readonly record struct HardState(Term Term, ReplicaId Vote, LogIndex Commit);
+internal readonly record struct HardState(Term Term, ReplicaId Vote, LogIndex Commit);

@@ -8,4 +8,4 @@ namespace KvStore.Core.Raft;
 /// </summary>
 /// <param name="HasForgotten">Its log lacks entries that it had acknowledged.</param>
 /// <param name="StoredMs">When it last acknowledged something new. 0 = not yet to this leader.</param>
-public readonly record struct Progress(LogIndex Match, LogIndex Next, ProgressState State, int InflightBytes, bool HasForgotten, long StoredMs);
+internal readonly record struct Progress(LogIndex Match, LogIndex Next, ProgressState State, int InflightBytes, bool HasForgotten, long StoredMs);

@@ -1,7 +1,7 @@
 namespace KvStore.Core.Raft;
 
 /// <summary>How the leader sends entries to a follower (after etcd-io/raft, tracker).</summary>
-public enum ProgressState : byte
+internal enum ProgressState : byte
 {
     /// <summary>The leader does not know where the logs agree, and sends one message at a time.</summary>
     Probe,

@@ -1,7 +1,7 @@
 namespace KvStore.Core.Raft;
 
 /// <summary>The answer to a proposal. Anything but Accepted means that the entry has no index and no effect.</summary>
-public enum ProposeResult : byte
+internal enum ProposeResult : byte
 {
     Accepted,
 

@@ -9,7 +9,7 @@ namespace KvStore.Core.Raft;
 /// there. While <see cref="VotersOutgoing"/> is not empty, the configuration is joint: votes, commits, read confirmations and check-quorum need a
 /// majority of both halves (Raft paper, section 6). Members are in the order of their replica ids.
 /// </summary>
-public sealed class RaftConfiguration : IEquatable<RaftConfiguration>
+internal sealed class RaftConfiguration : IEquatable<RaftConfiguration>
 {
     /// <summary>The most members of one list.</summary>
     public const int MaxMembers = 32;

@@ -6,7 +6,7 @@ namespace KvStore.Core.Raft;
 /// What Raft needs to know about the retained log: runs of terms, the sizes, and the indexes of configuration entries. The driver has the
 /// payloads. Entries through <see cref="SnapshotIndex"/> are gone, and only the term of the last one is remembered.
 /// </summary>
-public sealed class RaftLog
+internal sealed class RaftLog
 {
     private readonly List<TermRun> _runs = new(8);
     private readonly List<LogIndex> _configurations = new(4);

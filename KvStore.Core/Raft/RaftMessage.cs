@@ -6,7 +6,7 @@ namespace KvStore.Core.Raft;
 /// A message between two replicas of a group. All types share one shape, and each ignores the fields that it does not need. The driver sends the
 /// entries of an <see cref="RaftMessageType.Append"/> together with the message.
 /// </summary>
-public readonly record struct RaftMessage
+internal readonly record struct RaftMessage
 {
     public RaftMessageType Type { get; init; }
 

@@ -1,7 +1,7 @@
 namespace KvStore.Core.Raft;
 
 /// <summary>The kinds of message between the replicas of a group. The numbers are on the wire.</summary>
-public enum RaftMessageType : byte
+internal enum RaftMessageType : byte
 {
     PreVote = 1,
     PreVoteReply,

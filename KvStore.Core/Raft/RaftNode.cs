@@ -16,7 +16,7 @@ namespace KvStore.Core.Raft;
 /// it is empty, and may be so because it lost its state. A learner does answer: it is asked only by a candidate whose configuration, newer than
 /// its own, has made it a voter. Appends are taken from any leader of the term.
 /// </summary>
-public sealed class RaftNode
+internal sealed class RaftNode
 {
     private readonly RaftState _state;
     private readonly ReplicaLog _log;

@@ -1,7 +1,7 @@
 namespace KvStore.Core.Raft;
 
 /// <summary>The settings of one group. Times in milliseconds, sizes in bytes as the driver counts entries.</summary>
-public sealed class RaftOptions
+internal sealed class RaftOptions
 {
     /// <summary>A follower without a leader waits for one to two of these before it campaigns. A leadership transfer gives up after one.</summary>
     public int ElectionTimeoutMs { get; init; } = 1000;

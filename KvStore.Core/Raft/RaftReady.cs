@@ -6,7 +6,7 @@ namespace KvStore.Core.Raft;
 /// The work that a <see cref="RaftNode"/> gives its driver. <see cref="RaftNode.TakeReady"/> fills this reusable object. The driver works in this
 /// order: it appends the no-op, hands the hard state to the log, sends the messages (some only after durability), and applies entries.
 /// </summary>
-public sealed class RaftReady
+internal sealed class RaftReady
 {
     /// <summary>
     /// The index of a new leader's first entry, or null. The driver appends an empty entry under (Term, this index) to its log before anything else.

@@ -1,7 +1,7 @@
 namespace KvStore.Core.Raft;
 
 /// <summary>What a replica does in its group.</summary>
-public enum RaftRole : byte
+internal enum RaftRole : byte
 {
     Follower,
 

@@ -1,7 +1,7 @@
 namespace KvStore.Core.Raft;
 
 /// <summary>Why a reply refuses. None means that it does not. The numbers are on the wire.</summary>
-public enum RejectReason : byte
+internal enum RejectReason : byte
 {
     None,
 

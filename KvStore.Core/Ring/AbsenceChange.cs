@@ -1,5 +1,5 @@
 using System.Collections.Immutable;
-using KvStore.Protocol.Health;
+using KvStore.Core.Health;
 using KvStore.Protocol.Messages;
 using static KvStore.Core.Ring.Transition;
 
@@ -14,7 +14,6 @@ internal static class AbsenceChange
     /// <param name="names">Empty for an operator's request, which concerns all members that are down.</param>
     public static ChangeResult Rebuild(Topology topology, IReadOnlyList<string> names, ClusterView view)
     {
-        RequireLevel(topology, FeatureLevel.AbsentMembers, "rebuilds that keep the member");
         var dead = Chosen(topology, names).Where(member => member.TakesReplicas && !view.IsUp(member.Id)).ToList();
         if (dead.Count == 0)
         {

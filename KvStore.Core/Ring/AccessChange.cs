@@ -1,5 +1,5 @@
 using System.Collections.Immutable;
-using KvStore.Protocol.Health;
+using KvStore.Core.Health;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
@@ -35,7 +35,7 @@ internal static class AccessChange
         }
 
         token = token with { ReadsSinceMs = stored?.ReadsSinceMs ?? DateOfRights(topology, nowMs) };
-        if (token.EndsMs != 0 && topology.Level.Number >= FeatureLevel.TokenLifetimes)
+        if (token.EndsMs != 0)
             token = token with { IssuedMs = stored?.EndsMs == token.EndsMs ? stored.IssuedMs : nowMs };
 
         // During a key rotation, each new connection string names the new key. So it stays valid when the old key is retired.
@@ -56,7 +56,6 @@ internal static class AccessChange
     /// <summary>Changes only rights. <see cref="Admit"/> would let the old secret outlive a key rotation.</summary>
     public static ChangeResult Update(Topology topology, AccessToken seen, AccessToken wanted, ulong nowMs)
     {
-        Transition.RequireLevel(topology, FeatureLevel.EditableRights, "updates of tokens");
         var stored = Find(topology, seen.Name)
             ?? throw new ChangeRefusedException($"no token is called {seen.Name}", KvError.NotFound);
         if (stored.HasRightsOf(wanted)) return new ChangeResult(topology, Operation: null);
@@ -135,19 +134,14 @@ internal static class AccessChange
 
     private static void CheckRights(Topology topology, AccessToken token)
     {
-        if (token.Role == AccessRole.Backup) CheckBackup(topology, token);
+        if (token.Role == AccessRole.Backup) CheckBackup(token);
         if (token.FaultOfPrefixes() is { } fault) throw new ChangeRefusedException(fault);
-        if (token.ReadPrefixes.Count > 0)
-            Transition.RequireLevel(topology, FeatureLevel.EditableRights, "read prefixes");
     }
 
-    private static void CheckBackup(Topology topology, AccessToken token)
+    private static void CheckBackup(AccessToken token)
     {
         if (token.Name == AccessToken.Anybody || token.Prefixes.Count > 0)
             throw new ChangeRefusedException("a backup token needs a secret, and cannot have a prefix");
-        if (topology.Level.Number < FeatureLevel.Retention)
-            throw new ChangeRefusedException(
-                "the role backup needs feature level 3: upgrade all nodes, and run 'sudo kvctl cluster finalize-upgrade'");
     }
 
     /// <summary>The cluster's key pin is public. So an old connection string would work again if its holder wrote the new key into it.</summary>

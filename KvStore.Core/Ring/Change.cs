@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
+using KvStore.Core.Health;
 using KvStore.Core.Primitives;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 using static KvStore.Core.Ring.Transition;
 
@@ -10,7 +10,7 @@ namespace KvStore.Core.Ring;
 /// Computes the next version of the topology from a change request. These are pure functions. The topology only says where the replicas should be, and the
 /// leaders of the partitions move them there.
 /// </summary>
-public static class Change
+internal static class Change
 {
     /// <summary>The code by which a waiting node recognizes that its join was cancelled.</summary>
     internal const KvError JoinCancelled = KvError.ConditionFailed;
@@ -70,9 +70,9 @@ public static class Change
         };
         var operations =
             topology.Operations.Select(operation => operation.IsOpen && IsDone(operation) ? Ended(operation, OperationResult.Done, view) : operation);
-        return members.Length == topology.Members.Length && operations.SequenceEqual(topology.Operations) && !topology.Former.Any(view.IsForgotten)
-            ? topology
-            : Next(topology, members, topology.Wanted, operations, view);
+        var isSame = members.Length == topology.Members.Length && operations.SequenceEqual(topology.Operations)
+            && !topology.Former.Any(view.IsForgotten) && !topology.IsRaised;
+        return isSame ? topology : Next(topology, members, topology.Wanted, operations, view);
     }
 
     internal static string CancellationOf(string name) => $"the join of {name} was cancelled. "
@@ -98,7 +98,7 @@ public static class Change
     /// <summary>One member without a zone would turn off the zone rules of the whole cluster.</summary>
     private static void RequireZone(Topology topology, NewMember node)
     {
-        if (node.Zone.Length > 0 || topology.Level.Number < FeatureLevel.Sites) return;
+        if (node.Zone.Length > 0) return;
         var zones = topology.Members.Where(member => !member.IsLeaving).Select(member => member.Zone).Distinct().ToList();
         if (zones.Contains("") || (zones.Count < 2 && topology.Layout.PreferredZones.IsEmpty)) return;
         throw new ChangeRefusedException(
@@ -174,7 +174,7 @@ public static class Change
     private static string ZoneOf(NewMember node, ClusterMember old, Topology topology)
     {
         var isSameHost = node.Address == old.Address && !old.IsVacant;
-        return node.Zone.Length == 0 || (isSameHost && topology.Level.Number >= FeatureLevel.Sites) ? old.Zone : node.Zone;
+        return node.Zone.Length == 0 || isSameHost ? old.Zone : node.Zone;
     }
 
     private static ChangeResult Cancel(Topology topology, ulong id, ClusterView view)

@@ -7,7 +7,7 @@ namespace KvStore.Core.Ring;
 /// <param name="Topology">The next topology. It is the given one if nothing has to change.</param>
 /// <param name="Operation">The operation that the request began or ended, or that an equal request began before.</param>
 /// <param name="Replicas">How many replicas must be copied to other nodes.</param>
-public readonly record struct ChangeResult(Topology Topology, ClusterOperation? Operation, int Replicas = 0)
+internal readonly record struct ChangeResult(Topology Topology, ClusterOperation? Operation, int Replicas = 0)
 {
     /// <summary>What a move takes besides the copy: for the learners to open, and for the voters to change.</summary>
     private const uint ReconfigurationSeconds = 2;

@@ -1,5 +1,5 @@
+using KvStore.Core.Health;
 using KvStore.Core.Primitives;
-using KvStore.Protocol.Health;
 
 namespace KvStore.Core.Ring;
 
@@ -33,7 +33,7 @@ internal static class ChangeWarnings
     {
         var (verb, them) = names.Count == 1 ? ("is", "it") : ("are", "them");
         var canRebuild = topology.Members.Count(member => member.TakesReplicas) - names.Count >= Topology.MinMembers;
-        var remedy = canRebuild ? $" To go on without {them}: {DeadNodePolicy.CommandFor(topology, names)}." : "";
+        var remedy = canRebuild ? $" To go on without {them}: {DeadNodePolicy.Command}." : "";
         return $"{Spoken.And(names)} {verb} down, and would receive {replicas} of the replicas. Those moves wait for {them}.{remedy}";
     }
 }

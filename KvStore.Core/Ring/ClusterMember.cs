@@ -4,7 +4,7 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Core.Ring;
 
 /// <summary>One node as the topology names it.</summary>
-public sealed record ClusterMember
+internal sealed record ClusterMember
 {
     public const int MaxWeight = 64;
 

@@ -4,7 +4,7 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Core.Ring;
 
 /// <summary>What the members report, as far as a change must know it: where the data is, and who is up.</summary>
-public sealed record ClusterView
+internal sealed record ClusterView
 {
     /// <summary>The cluster's time, in milliseconds since the Unix epoch.</summary>
     public required ulong NowMs { get; init; }

@@ -1,5 +1,5 @@
+using KvStore.Core.Health;
 using KvStore.Core.Primitives;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Core.Ring;
@@ -8,7 +8,7 @@ namespace KvStore.Core.Ring;
 /// Decides when the cluster rebuilds the replicas of members that stay down, when those get their shares back, and when they
 /// are removed. These are pure functions.
 /// </summary>
-public static class DeadNodePolicy
+internal static class DeadNodePolicy
 {
     /// <summary>
     /// One member in this many may be down with its replicas, and at least one. If more are, a network partition is the
@@ -38,9 +38,9 @@ public static class DeadNodePolicy
         if (timeoutMs == 0) return null;
         var dead = Dead(topology, away);
         var due = dead.Where(member => WaitForRebuildMs(topology, member, view, away, timeoutMs) == 0)
-            .Where(member => !RebuildEndsZone(topology, member)).Select(member => member.Name).ToList();
+            .Select(member => member.Name).ToList();
         if (due.Count > 0 && HasReceivers(topology, view) && SuspectedSplit(topology, dead) is null)
-            return KeepsMembers(topology) ? new ChangeRequest.Rebuild(due) : new ChangeRequest.Retire(due[0]);
+            return new ChangeRequest.Rebuild(due);
 
         // Remove a member that is absent for longer than tombstones are kept. Its fast writes can no longer be merged.
         var observedMs = Math.Max(timeoutMs, Math.Min(view.TombstoneMs, ObservedBeforeRemovalMs));
@@ -56,17 +56,14 @@ public static class DeadNodePolicy
         var dead = Dead(topology, away);
         if (HasReceivers(topology, view))
         {
-            var command = CommandFor(topology, dead.Select(member => member.Name));
-            var manual = topology.IsPaused ? $"'sudo kvctl op resume', and then {command}" : command;
+            var manual = topology.IsPaused ? $"'sudo kvctl op resume', and then {Command}" : Command;
             var obstacle = timeoutMs == 0 ? "dead_node_timeout is 0" : topology.IsPaused ? "moves are paused" : SuspectedSplit(topology, dead);
             foreach (var member in dead)
             {
                 var when = After(WaitForRebuildMs(topology, member, view, away, timeoutMs));
-                var next = KeepsMembers(topology) ? $"Other nodes take its replicas {when}" : $"Other nodes take its replicas {when}, and it is removed";
-                var reason = obstacle ?? (RebuildEndsZone(topology, member) ? "it would remove the last node of a zone" : null);
-                yield return new RebuildNote(member.Id.Value, reason is null
-                    ? $"{next}. To begin at once: {command}."
-                    : $"No automatic rebuild begins, because {reason}. To move the replicas to the nodes that are up: {manual}.");
+                yield return new RebuildNote(member.Id.Value, obstacle is null
+                    ? $"Other nodes take its replicas {when}. To begin at once: {Command}."
+                    : $"No automatic rebuild begins, because {obstacle}. To move the replicas to the nodes that are up: {manual}.");
             }
         }
 
@@ -80,12 +77,8 @@ public static class DeadNodePolicy
         }
     }
 
-    /// <summary>The commands that move the replicas of dead members to the live ones.</summary>
-    internal static string CommandFor(Topology topology, IEnumerable<string> dead) =>
-        KeepsMembers(topology) ? "'sudo kvctl cluster rebuild'" : Spoken.And(dead.Select(Remedy.Leave));
-
-    /// <summary>Whether the topology can record an absence. Otherwise a rebuild removes the member.</summary>
-    internal static bool KeepsMembers(Topology topology) => topology.Level.Number >= FeatureLevel.AbsentMembers;
+    /// <summary>The command that moves the replicas of dead members to the live ones.</summary>
+    internal const string Command = "'sudo kvctl cluster rebuild'";
 
     /// <summary>Whether too few nodes are up, a network partition is suspected, or the topology has no quorum.</summary>
     internal static bool IsOutage(Topology topology, IReadOnlyCollection<NodeId> down)
@@ -94,9 +87,6 @@ public static class DeadNodePolicy
         return takers[false].Count() < Topology.MinMembers || SuspectedSplit(topology, [.. takers[true]]) is not null
             || topology.ReplicasOf(new PartitionId(0)).ToArray().Count(down.Contains) > 1;
     }
-
-    private static bool RebuildEndsZone(Topology topology, ClusterMember member) =>
-        !KeepsMembers(topology) && HasLastCopiesOfZone(topology, member);
 
     /// <summary>
     /// Whether no other node of its zone takes replicas, and fewer than three other zones do. Only an operator removes such

@@ -7,7 +7,7 @@ namespace KvStore.Core.Ring;
 /// Consistent hashing (Karger et al., 1997): every member owns 256 points of the 64-bit circle per unit of its weight. Immutable. The order of the
 /// members does not matter.
 /// </summary>
-public sealed class HashRing
+internal sealed class HashRing
 {
     public const int VirtualNodesPerWeight = 256;
 

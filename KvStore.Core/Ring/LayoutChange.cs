@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 using System.Text;
-using KvStore.Protocol.Health;
+using KvStore.Core.Health;
 using KvStore.Protocol.Messages;
 using static KvStore.Core.Ring.Transition;
 
@@ -14,7 +14,6 @@ internal static class LayoutChange
 
     public static ChangeResult Rearrange(Topology topology, ChangeRequest.Rearrange request, ClusterView view)
     {
-        RequireLevel(topology, FeatureLevel.Sites, "changes of zones and teams");
         return Apply(topology, request, view);
     }
 

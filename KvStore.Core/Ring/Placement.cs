@@ -3,7 +3,7 @@ using KvStore.Core.Primitives;
 namespace KvStore.Core.Ring;
 
 /// <summary>Which three nodes should hold each partition, in preference order. The topology records it.</summary>
-public sealed class Placement
+internal sealed class Placement
 {
     private readonly NodeId[] _nodes;
 

@@ -1,4 +1,4 @@
 namespace KvStore.Core.Ring;
 
 /// <summary>The members given cannot hold three replicas of every partition.</summary>
-public sealed class PlacementException(string message) : Exception(message);
+internal sealed class PlacementException(string message) : Exception(message);

@@ -8,9 +8,8 @@ internal static class PolicyChange
 {
     public static ChangeResult Enable(Topology topology, ChangeRequest.EnableHistory change)
     {
-        Transition.RequireLevel(topology, FeatureLevel.Retention, "key histories");
-        if (change.Prefix.IsEmpty) Transition.RequireLevel(topology, FeatureLevel.HistoryOfAllKeys, "histories of all keys");
-        else if (change.IsManual) throw new ChangeRefusedException("a history of only manual changes covers all keys");
+        if (change.IsManual && !change.Prefix.IsEmpty)
+            throw new ChangeRefusedException("a history of only manual changes covers all keys");
         var old = Array.Find(topology.Histories.All, policy => policy.HasPrefix(change.Prefix.Span));
         var policy = change.ResultAfter(old);
         if (policy.Prefix.Length > Limits.KeyBytes) throw new ChangeRefusedException($"a prefix has at most {Limits.KeyBytes} bytes");

@@ -1,5 +1,5 @@
+using KvStore.Core.Health;
 using KvStore.Core.Primitives;
-using KvStore.Protocol.Health;
 
 namespace KvStore.Core.Ring;
 

@@ -11,7 +11,7 @@ namespace KvStore.Core.Ring;
 /// The members of the cluster, and the three nodes that hold each partition. A topology is immutable: a change makes a new one with a higher version. It has
 /// the same bytes on disk and on the wire.
 /// </summary>
-public sealed class Topology
+internal sealed class Topology
 {
     public const int ReplicasPerPartition = Limits.Replicas;
 
@@ -109,8 +109,14 @@ public sealed class Topology
 
     public bool IsSecured => Tokens is not null;
 
-    /// <summary>Ask this before you write anything that the first release cannot read.</summary>
-    public FeatureLevel Level { get; init; } = FeatureLevel.First;
+    /// <summary>Ask this before you write anything that the preceding release cannot read.</summary>
+    public FeatureLevel Level { get; init; } = FeatureLevel.Floor;
+
+    /// <summary>
+    /// Whether this version was made below the floor, so that other copies of it may have a lower level. The cluster
+    /// then makes the next version, which all releases read alike, and which the partitions take their policies from.
+    /// </summary>
+    internal bool IsRaised { get; init; }
 
     internal RestoreState Restore { get => _restore; init => _restore = value; }
 
@@ -157,9 +163,7 @@ public sealed class Topology
         UInt128 clusterId, int partitionCount, IReadOnlyList<ClusterMember> members, Layout layout, bool isSecured, FeatureLevel level,
         HistoryPolicy? history = null)
     {
-        var teams = level.Number >= FeatureLevel.Sites
-            ? Teams.Form(members, partitionCount, layout, previous: null)
-            : new Teams([.. members], Layout.None, Placement.Place(members, partitionCount));
+        var teams = Teams.Form(members, partitionCount, layout, previous: null);
         return new Topology(clusterId, FirstVersion, partitionCount, After(members), teams.Members, teams.Placement)
         {
             Tokens = isSecured ? [] : null,
@@ -211,16 +215,15 @@ public sealed class Topology
 
     private ImmutableArray<ulong> CancelledJoinsWith(IReadOnlyList<ClusterMember> next)
     {
-        if (Level.Number < FeatureLevel.CancelledJoins) return [];
         var cancelled = MembersNotIn(next).Where(member => Operations.Any(operation =>
             operation.Brings == member.Id.Value && operation.Result != OperationResult.Done));
         return [.. CancelledJoins.Concat(cancelled.Select(member => member.Incarnation)).TakeLast(MaxEndedOperations)];
     }
 
-    /// <summary>Notes that a restore begins or ends. Returns this topology if it says so already, or if its level cannot.</summary>
+    /// <summary>Notes that a restore begins or ends. Returns this topology if it says so already.</summary>
     internal Topology WithRestore(bool isRunning, ulong nowMs)
     {
-        if (Restore.IsRunning == isRunning || Level.Number < FeatureLevel.Retention) return this;
+        if (Restore.IsRunning == isRunning) return this;
         var next = Next(Members);
         next._restore = isRunning ? new RestoreState(nowMs, IsFinished: false) : Restore with { IsFinished = true };
         return next;
@@ -235,11 +238,11 @@ public sealed class Topology
         return next;
     }
 
-    /// <summary>Returns this topology if the report says nothing new, or if its level cannot store it.</summary>
+    /// <summary>Returns this topology if the report says nothing new.</summary>
     internal Topology WithJump(ClockJump report)
     {
         var jumps = Jumps.With(report);
-        if (jumps == Jumps || Level.Number < FeatureLevel.ClockJumps) return this;
+        if (jumps == Jumps) return this;
         var next = Next(Members);
         next._jumps = jumps;
         return next;

@@ -12,7 +12,7 @@ namespace KvStore.Core.Ring;
 /// 1 u128 cluster id      2 u64 version      3 u32 partition count
 /// 4 members, each: u16 node id, u8 state, u8 weight, u64 incarnation, then name, address and zone, each u8 length and UTF-8
 /// 5 wanted nodes: per partition three u16 node ids
-/// 7 <see cref="FeatureLevel"/>; only if it is not the first, or one is on trial. It stands before all that it may bring
+/// 7 <see cref="FeatureLevel"/>; missing means level 1. It stands before all that it may bring
 /// 8 u16 next node id
 /// 9 u8 flags (1 paused), operations, each: u32 length, <see cref="ClusterOperation"/>; only if there is anything to say
 /// 11 u8 1 = the older one is for clients, list of secrets, each: u32 length, u16 length and bytes; only if the cluster has changed its key
@@ -25,6 +25,7 @@ namespace KvStore.Core.Ring;
 /// 19 list of members, each: u16 node id, u8 team, u8 1 = absent, u64 since ms, u8 flaps; only those that have a team, or were ever absent
 /// 20 list of cancelled joins, each: u64 incarnation; only if there are any
 /// 21 <see cref="SpentCredentials"/>, each: u64 fingerprint; only if there are any
+/// 128 empty; only if this version was made below the floor (<see cref="Topology.IsRaised"/>)
 /// </code>
 /// Tags rise. A reader refuses unknown ones below 128, and writes back the others.
 /// </summary>
@@ -49,6 +50,7 @@ internal static class TopologyCodec
     private const byte CancelledJoinsTag = 20;
     private const byte SpentTag = 21;
     private const byte FirstOptionalTag = 128;
+    private const byte RaisedTag = 128;
     private const int ChecksumBytes = 8;
 
     private static ReadOnlySpan<byte> Magic => "KVTP"u8;
@@ -68,7 +70,7 @@ internal static class TopologyCodec
         {
             foreach (var node in topology.Wanted.Nodes) field.UInt16(node.Value);
         });
-        if (topology.Level != FeatureLevel.First) AddField(document, LevelTag, (ref WireWriter field) => topology.Level.Encode(ref field));
+        AddField(document, LevelTag, (ref WireWriter field) => topology.Level.Encode(ref field));
         AddField(document, NextNodeIdTag, (ref WireWriter field) => field.UInt16(topology.NextNodeId.Value));
         if (topology.IsPaused || !topology.Operations.IsEmpty)
         {
@@ -111,6 +113,7 @@ internal static class TopologyCodec
             AddField(document, SpentTag, (ref field) => Fingerprints.Write(ref field, topology.Spent.All));
         }
 
+        if (topology.IsRaised) AddField(document, RaisedTag, static (ref _) => { });
         document.Write(topology.LaterFields.Span);
         var end = new WireWriter(document);
         end.UInt64(StableHash.Of(document.WrittenSpan));
@@ -140,7 +143,8 @@ internal static class TopologyCodec
         var partitions = fields.Read(PartitionsTag, static (ref WireReader field) => field.ReadUInt32());
         var members = fields.Read(MembersTag, ReadMembers) ?? [];
         var wanted = fields.Read(WantedTag, ReadNodes) ?? [];
-        var level = fields.Read(LevelTag, ReadLevel) ?? FeatureLevel.First;
+        var level = fields.Read(LevelTag, ReadLevel);
+        var isBelowFloor = level is null || level.Number < FeatureLevel.Floor.Number;
         var next = fields.Read(NextNodeIdTag, static (ref WireReader field) => new NodeId(field.ReadUInt16()));
         var (isPaused, operations) = fields.Read(OperationsTag, static (ref WireReader field) =>
             (field.ReadBool(), field.ReadList(ClusterOperation.Decode, ushort.MaxValue)));
@@ -162,6 +166,7 @@ internal static class TopologyCodec
         var cancelledJoins = fields.Read(CancelledJoinsTag, static (ref WireReader field) =>
             field.ReadList(static (ref element) => element.ReadUInt64(), Topology.MaxEndedOperations));
         var spent = fields.Read(SpentTag, ReadSpent);
+        var isMarkedRaised = fields.Read(RaisedTag, static (ref WireReader _) => true);
         var later = fields.ReadLater();
         if (partitions > Topology.MaxPartitions) throw Corrupt($"it has {partitions} partitions");
         return new Topology(clusterId, version, (int)partitions, next, members, new Placement(wanted))
@@ -174,7 +179,8 @@ internal static class TopologyCodec
             IsOldKeyForClients = isOldKeyForClients,
             Tokens = tokens is null ? null : [.. tokens],
             Spent = spent ?? SpentCredentials.None,
-            Level = level,
+            Level = isBelowFloor ? FeatureLevel.Floor : level!,
+            IsRaised = isBelowFloor || isMarkedRaised,
             Restore = restore,
             Histories = histories ?? HistoryPolicies.None,
             Jumps = new ClockJumps([.. jumps ?? []]),

@@ -3,7 +3,7 @@ namespace KvStore.Core.Ring;
 /// <summary>
 /// A topology is corrupt, describes an impossible cluster, or has something from a newer release that this one would have to understand.
 /// </summary>
-public sealed class TopologyException(string message, bool isOfNewerRelease = false, bool isOfNewerLevel = false) : Exception(message)
+internal sealed class TopologyException(string message, bool isOfNewerRelease = false, bool isOfNewerLevel = false) : Exception(message)
 {
     public bool IsOfNewerRelease { get; } = isOfNewerRelease || isOfNewerLevel;
 

@@ -1,4 +1,4 @@
-using KvStore.Protocol.Health;
+using KvStore.Core.Health;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Core.Ring;
@@ -6,7 +6,7 @@ namespace KvStore.Core.Ring;
 /// <summary>
 /// Decides when a cluster begins to write what only a newer release can read: never while a member is away, or runs an older one. Pure functions.
 /// </summary>
-public static class Upgrade
+internal static class Upgrade
 {
     /// <summary>Raises the feature level at an operator's request. Returns the given topology if the members support no higher level.</summary>
     /// <exception cref="ChangeRefusedException">A member is away, has not restarted yet, or runs an older release than others.</exception>

@@ -4,7 +4,7 @@ namespace KvStore.Core.Storage;
 /// One version of a partition's data on this node. Every creation, drop, snapshot install and repair takes a new number, which this data directory has
 /// never used before. Records of earlier generations are dead, wherever they are stored.
 /// </summary>
-public readonly record struct Generation(uint Value) : IComparable<Generation>
+internal readonly record struct Generation(uint Value) : IComparable<Generation>
 {
     public Generation Next => new(Value + 1);
 

@@ -6,7 +6,7 @@ namespace KvStore.Core.Storage;
 /// <summary>
 /// What the engine reports. The calls come from background threads, or from the thread that found the fact. Implementations must not block.
 /// </summary>
-public interface IStorageListener
+internal interface IStorageListener
 {
     /// <summary>Entries of the partition up to <c>durable.Index</c> are durable in tables, so the log may drop them.</summary>
     void OnFlushed(PartitionId p, AppliedState durable);

@@ -4,7 +4,7 @@ namespace KvStore.Core.Storage;
 /// <param name="Create">The etcd revision that created the key.</param>
 /// <param name="Mod">The etcd revision of this write.</param>
 /// <param name="Version">The number of writes since the key was created.</param>
-public readonly record struct KeyRevisions(long Create, long Mod, long Version)
+internal readonly record struct KeyRevisions(long Create, long Mod, long Version)
 {
     public bool IsNone => Mod == 0;
 }

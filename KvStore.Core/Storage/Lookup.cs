@@ -1,7 +1,7 @@
 namespace KvStore.Core.Storage;
 
 /// <summary>The result of a search for a key.</summary>
-public enum Lookup : byte
+internal enum Lookup : byte
 {
     Absent,
     Found,

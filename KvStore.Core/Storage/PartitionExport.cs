@@ -6,7 +6,7 @@ namespace KvStore.Core.Storage;
 /// <summary>
 /// A consistent snapshot of a partition, read chunk by chunk. It has every record that is not gone, including tombstones. One owner at a time.
 /// </summary>
-public sealed class PartitionExport : IDisposable
+internal sealed class PartitionExport : IDisposable
 {
     /// <summary>A chunk ends when so many records were passed over, because the receiver takes a long silence for a broken stream.</summary>
     internal const int MaxPassedOver = 10_000;

@@ -9,7 +9,7 @@ namespace KvStore.Core.Storage;
 /// Writes a snapshot, chunk by chunk, into tables of a new generation. Then the snapshot replaces the partition's data in one step. One owner. Blocks
 /// on the disk.
 /// </summary>
-public sealed class PartitionIngest
+internal sealed class PartitionIngest
 {
     private readonly StorageEngine _engine;
     private readonly PartitionStore _store;

@@ -7,7 +7,7 @@ namespace KvStore.Core.Storage;
 /// A scan that pins its own state. So scans of many partitions can be open at the same time, and be merged. Only the thread that opened a scan may
 /// use it, and should dispose it soon. The spans are valid until the next move.
 /// </summary>
-public sealed class PartitionScan : IDisposable
+internal sealed class PartitionScan : IDisposable
 {
     private readonly ReadContext _context;
     private readonly int _lease;

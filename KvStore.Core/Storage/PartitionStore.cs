@@ -15,7 +15,7 @@ namespace KvStore.Core.Storage;
 /// The operations of one entry and its <see cref="Publish"/> run on one thread without a pause. The gate is held meanwhile, so that no freeze can
 /// split an entry.
 /// </remarks>
-public sealed class PartitionStore : IRecordWriter
+internal sealed class PartitionStore : IRecordWriter
 {
     /// <summary>For the dead ranges of all partitions together.</summary>
     private const long DeadRangeBytes = 16 << 20;

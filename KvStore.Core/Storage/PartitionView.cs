@@ -1,7 +1,7 @@
 namespace KvStore.Core.Storage;
 
 /// <summary>The user and the system records of a partition, pinned at the same entry. Only the thread that pinned them may use them.</summary>
-public sealed class PartitionView : IDisposable
+internal sealed class PartitionView : IDisposable
 {
     private readonly ReadContext _records;
     private readonly ReadContext _system;

@@ -8,7 +8,7 @@ namespace KvStore.Core.Storage;
 /// The records of a partition, as of one moment, in key order. Tombstones are included. It starts at the first record. Any thread may use it, one at a time.
 /// The spans are valid until the next move.
 /// </summary>
-public sealed class PinnedRecords : IDisposable
+internal sealed class PinnedRecords : IDisposable
 {
     private readonly View _view;
     private readonly RecordCursor _cursor;

@@ -7,7 +7,7 @@ namespace KvStore.Core.Storage;
 /// The applied state of a partition at one moment, for a later read of all of it. The owner opens it once, on a thread that may wait for the disk, or disposes
 /// it.
 /// </summary>
-public sealed class PinnedState : IDisposable
+internal sealed class PinnedState : IDisposable
 {
     private readonly PartitionId _partition;
     private View? _view;

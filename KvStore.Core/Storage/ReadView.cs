@@ -6,7 +6,7 @@ namespace KvStore.Core.Storage;
 /// A pinned, consistent state of one partition: what was applied at that moment, and on request the overlay. Only the thread that pinned it may use
 /// it, and should dispose it soon, because it holds memory and files.
 /// </summary>
-public readonly ref struct ReadView : IDisposable
+internal readonly ref struct ReadView : IDisposable
 {
     private readonly ReadContext _context;
     private readonly int _lease;

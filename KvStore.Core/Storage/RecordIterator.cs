@@ -4,7 +4,7 @@ using KvStore.Core.Storage.Iteration;
 namespace KvStore.Core.Storage;
 
 /// <summary>Goes through a <see cref="ReadView"/> in key order, and ends with it. The spans are valid until the next move.</summary>
-public ref struct RecordIterator
+internal ref struct RecordIterator
 {
     private readonly ReadContext _context;
     private readonly RecordCursor _cursor;

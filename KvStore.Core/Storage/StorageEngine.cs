@@ -13,7 +13,7 @@ namespace KvStore.Core.Storage;
 /// says when this no longer needs the log.
 /// </summary>
 /// <remarks>Locks are taken in this order: a worker's own, the tree's, a partition's gate.</remarks>
-public sealed class StorageEngine : IDisposable
+internal sealed class StorageEngine : IDisposable
 {
     internal const int MaxPartitions = 4096;
 

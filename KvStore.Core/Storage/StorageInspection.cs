@@ -6,7 +6,7 @@ using KvStore.Core.Storage.Table;
 namespace KvStore.Core.Storage;
 
 /// <summary>Examines a storage directory that no engine has open. Changes nothing.</summary>
-public static class StorageInspection
+internal static class StorageInspection
 {
     private const long CacheBytes = 4 << 20;
 

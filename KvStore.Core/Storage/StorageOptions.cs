@@ -1,7 +1,7 @@
 namespace KvStore.Core.Storage;
 
 /// <summary>Budgets and sizes of a node's storage engine, in bytes unless the name says otherwise.</summary>
-public sealed record StorageOptions
+internal sealed record StorageOptions
 {
     /// <summary>
     /// When the memtables of all partitions together reach this size, they are frozen and flushed. Meanwhile new ones may use as much again.

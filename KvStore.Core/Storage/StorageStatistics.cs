@@ -12,7 +12,7 @@ namespace KvStore.Core.Storage;
 /// <param name="CompactedBytes">Written by compactions.</param>
 /// <param name="CorruptTables">The tables with corruption that were not rewritten yet.</param>
 /// <param name="FreeSpaceBytes">The free disk space at the last check.</param>
-public sealed record StorageStatistics(
+internal sealed record StorageStatistics(
     long MemTableBytes, long ArenaBytes, long FreeArenaBytes, long CacheBytes, long CacheHits, long CacheMisses,
     IReadOnlyList<LevelStatistics> Levels, long Flushes, long FlushedBytes, long Compactions, long CompactedBytes, long Corruptions, int CorruptTables,
     long FreeSpaceBytes, WritePressure Pressure)
@@ -37,4 +37,4 @@ public sealed record StorageStatistics(
 }
 
 /// <summary>One level of the tree.</summary>
-public readonly record struct LevelStatistics(int Tables, long Bytes);
+internal readonly record struct LevelStatistics(int Tables, long Bytes);

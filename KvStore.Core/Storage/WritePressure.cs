@@ -4,7 +4,7 @@ namespace KvStore.Core.Storage;
 /// What the engine demands from the senders of writes. They must check it before a write enters the log, because the engine applies everything that
 /// is in the log.
 /// </summary>
-public enum WritePressure
+internal enum WritePressure
 {
     None,
 

@@ -45,7 +45,7 @@ internal sealed class MisplacedLeases
         foreach (var prefix in (request.Principal.Token?.Prefixes ?? []).DefaultIfEmpty())
         {
             var found =
-                await LeaseListing.ListAsync(topology.Level, topology.PartitionCount, prefix.ToArray(), AskAsync);
+                await LeaseListing.ListAsync(topology.PartitionCount, prefix.ToArray(), AskAsync);
             if (found.Count > 0) return found[0];
         }
 

@@ -50,20 +50,9 @@ internal sealed class NodeCalls(ApiContext node, ICaller caller, Principal princ
     public Task<ReadResult[]> GetManyAsync(IEnumerable<byte[]> keys, ReadConsistency consistency) =>
         Send(new MultiGet([.. keys.Select(key => new GetKey(key, default))], consistency), FrameType.GetReply, GetReply.Decode);
 
-    /// <summary>Reads a record without its value, if the cluster can. <see cref="ReadResult.OmittedBytes"/> tells whether the value is missing.</summary>
-    public async ValueTask<ReadResult> GetSizeAsync(ReadOnlyMemory<byte> key, ReadConsistency consistency)
-    {
-        try
-        {
-            if (Topology.Level.Trial >= FeatureLevel.Coordination) return await GetAsync(new SingleGet(key, consistency, default, sizesOnly: true));
-        }
-        catch (KvException e) when (e.Code == KvError.InvalidRequest)
-        {
-            // During the trial a node may go back to the older release, which refuses the flag. The topology says so only later.
-        }
-
-        return await GetAsync(key, consistency);
-    }
+    /// <summary>Reads a record without its value. <see cref="ReadResult.OmittedBytes"/> is the value's size.</summary>
+    public ValueTask<ReadResult> GetSizeAsync(ReadOnlyMemory<byte> key, ReadConsistency consistency) =>
+        GetAsync(new SingleGet(key, consistency, default, sizesOnly: true));
 
     /// <param name="isKept">Whether the page takes memory until the request ends.</param>
     public Task<ScanPage> ScanAsync(ScanRequest scan, bool isKept = true) =>
@@ -84,7 +73,6 @@ internal sealed class NodeCalls(ApiContext node, ICaller caller, Principal princ
     /// <inheritdoc cref="KvAdmin.ServicesAsync"/>
     public async ValueTask<ServicesReply> ServicesAsync(byte[] prefix)
     {
-        if (Topology.Level.Trial < FeatureLevel.ServiceReports) return new([], [(0, ReportCoverage.Unsupported)]);
         var request = new OtherRequest(FrameType.Services, output => output.Write(prefix));
         return await Send(request, FrameType.ServicesReply, ServicesReply.Decode);
     }
@@ -140,7 +128,7 @@ internal sealed class NodeCalls(ApiContext node, ICaller caller, Principal princ
 
     /// <summary>The first poll goes to this node, whose reply names the primaries.</summary>
     ValueTask<IReadOnlyList<ushort>> IPollTransport.PrimariesAsync(TimeSpan timeout, CancellationToken cancellation) =>
-        Topology is { Level.Trial: >= FeatureLevel.Coordination } topology ? new(new ushort[topology.PartitionCount]) : throw IPollTransport.NeedsUpgrade();
+        new(new ushort[Topology.PartitionCount]);
 
     ValueTask<ChangesReply> IPollTransport.PollAsync(ChangesRequest poll) =>
         new(Send(new OtherRequest(FrameType.Changes, poll.Encode), FrameType.ChangesReply, ChangesReply.Decode, poll.WaitMs));

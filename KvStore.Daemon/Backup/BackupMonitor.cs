@@ -1,4 +1,4 @@
-using KvStore.Protocol.Health;
+using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Backup;
 

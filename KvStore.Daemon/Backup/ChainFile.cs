@@ -1,6 +1,6 @@
 using System.Globalization;
+using KvStore.Core.SnapshotFiles;
 using KvStore.Daemon.Config;
-using KvStore.Protocol.Snapshots;
 
 namespace KvStore.Daemon.Backup;
 

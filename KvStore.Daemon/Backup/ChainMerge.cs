@@ -1,5 +1,6 @@
 using System.IO.Hashing;
-using KvStore.Protocol.Snapshots;
+using KvStore.Core.SnapshotFiles;
+using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Backup;
 

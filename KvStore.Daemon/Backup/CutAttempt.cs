@@ -1,6 +1,6 @@
+using KvStore.Core.SnapshotFiles;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
-using KvStore.Protocol.Snapshots;
 
 namespace KvStore.Daemon.Backup;
 

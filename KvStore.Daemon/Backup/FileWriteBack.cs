@@ -1,6 +1,6 @@
 using System.Diagnostics;
 using System.Runtime.InteropServices;
-using KvStore.Protocol.Snapshots;
+using KvStore.Core.WriteBack;
 
 namespace KvStore.Daemon.Backup;
 

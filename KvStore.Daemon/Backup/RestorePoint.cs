@@ -1,5 +1,5 @@
+using KvStore.Core.SnapshotFiles;
 using KvStore.Protocol.Messages;
-using KvStore.Protocol.Snapshots;
 
 namespace KvStore.Daemon.Backup;
 

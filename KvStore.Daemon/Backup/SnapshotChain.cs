@@ -1,5 +1,5 @@
 using System.Numerics;
-using KvStore.Protocol.Snapshots;
+using KvStore.Core.SnapshotFiles;
 
 namespace KvStore.Daemon.Backup;
 

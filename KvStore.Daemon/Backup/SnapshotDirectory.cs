@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
+using KvStore.Core.SnapshotFiles;
 using KvStore.Daemon.Config;
-using KvStore.Protocol.Snapshots;
 
 namespace KvStore.Daemon.Backup;
 

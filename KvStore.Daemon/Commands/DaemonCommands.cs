@@ -1,7 +1,6 @@
 using System.CommandLine;
 using System.CommandLine.Help;
 using KvStore.Core.Io;
-using KvStore.Daemon.Commands.Legacy;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Framework.Help;
@@ -41,12 +40,12 @@ internal static class DaemonCommands
     public static int Run(string[] args)
     {
         Console.SetError(new MaskingWriter(Console.Error));
+        if (args is ["--version"]) args = ["version"];
         var root = Tree();
         var parsed = root.Parse(OptionValues.Bind(root, args, out var misused), new ParserConfiguration { ResponseFileTokenReplacer = null });
         if (misused is not null) return Refuse(misused, parsed);
         try
         {
-            if (OldOptions.TryAnswer(parsed)) return 0;
             if (parsed.Action is HelpAction || parsed is { CommandResult.Command.Subcommands.Count: > 0, UnmatchedTokens.Count: 0 })
             {
                 Console.Out.Write(HelpText.Of((ToolCommand)parsed.CommandResult.Command));
@@ -76,7 +75,6 @@ internal static class DaemonCommands
     {
         var root = new ToolCommand("kvd", "a distributed key-value store", "kvd dev") { More = [ExitStatus] };
         root.Options.Add(new HelpOption("--help", "-h") { Description = "show help", Recursive = true });
-        OldOptions.AddTo(root);
         foreach (var command in (ToolCommand[])[DefineRun(), DefineDev(), DefineCheckConfig(), DefineStorage(), DefineHelp(root), DefineVersion()])
             root.Subcommands.Add(command);
         return root;
@@ -117,6 +115,7 @@ internal static class DaemonCommands
             string[] warnings = [.. config.Warnings, .. CertificateFiles.WarningsOf(config)];
             if (config.Cluster is { SecretPath: var secret } && SecretFile.ProblemOf(secret) is { } problem)
                 warnings = [.. warnings, $"{problem}. Only an empty node reads it"];
+            UpgradeGuard.Check(config);
             ConfigReport.Write(Console.Out, config);
             foreach (var warning in warnings) Console.Error.WriteLine($"kvd: warning: {warning}");
             return 0;

@@ -2,7 +2,6 @@ using KvStore.Core.Io;
 using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Ring;
-using KvStore.Daemon.Commands.Legacy;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Daemon.Hosting;

@@ -2,7 +2,6 @@ using System.Runtime.InteropServices;
 using KvStore.Core.Io;
 using KvStore.Core.Node;
 using KvStore.Core.Node.Runtime;
-using KvStore.Daemon.Commands.Legacy;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Diagnostics;
 using KvStore.Daemon.Hosting;
@@ -23,6 +22,7 @@ internal static class RunCommand
             config = KvdConfig.Load(sources);
             using var allocators = new Allocators();
             ConvertCommand.RequireCurrentFormat(config.DataDirectory);
+            UpgradeGuard.Check(config);
             using var host = ServiceHost.Build();
             var log = host.Services.GetRequiredService<ILoggerFactory>().CreateLogger("kvd");
             if (MemoryLimit.Divisor > 1)
@@ -83,7 +83,6 @@ internal static class RunCommand
         TimeoutMs = config.TimeoutMs,
         MaxClockSkewMs = config.MaxClockSkewMs,
         DeadNodeTimeoutMs = config.DeadNodeTimeoutMs,
-        RemovalTimeoutMs = config.IsDeadNodeTimeoutGiven ? null : (long)TimeSpan.FromMinutes(30).TotalMilliseconds,
         TombstoneMs = config.TombstoneDays * 24L * 3_600_000,
         MemTableBytes = config.MemTableBytes,
         BlockCacheBytes = config.BlockCacheBytes,

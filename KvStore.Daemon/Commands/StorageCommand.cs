@@ -1,7 +1,6 @@
 using KvStore.Core.Io;
 using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Storage;
-using KvStore.Daemon.Commands.Legacy;
 
 namespace KvStore.Daemon.Commands;
 

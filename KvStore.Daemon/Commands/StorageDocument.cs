@@ -3,7 +3,6 @@ using System.Text;
 using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Storage;
 using KvStore.Core.Storage.Wal;
-using KvStore.Daemon.Commands.Legacy;
 using KvStore.Daemon.Reporting;
 
 namespace KvStore.Daemon.Commands;
@@ -23,7 +22,6 @@ internal static class StorageDocument
             .Wide("incarnation", report.Identity?.Incarnation)
             .Wide("boot", report.Identity?.Boot)
             .List("held", report.Store?.Partitions ?? [], (item, partition) => WritePartition(item, partition, groups.GetValueOrDefault(partition.Id)))
-            .OldPartitions(report.Store?.Partitions ?? [], (item, partition) => WritePartition(item, partition, groups.GetValueOrDefault(partition.Id)))
             .List("tables", report.Store?.Tables ?? [], WriteTable);
         document.Json.WriteStartObject("log");
         document
@@ -118,6 +116,5 @@ internal static class StorageDocument
         .Wide("number", segment.Number)
         .Wide("first_lsn", segment.FirstLsn.Value)
         .Wide("bytes", (ulong)segment.Bytes)
-        .Wide("used_bytes", (ulong)segment.UsedBytes)
-        .OldEpoch();
+        .Wide("used_bytes", (ulong)segment.UsedBytes);
 }

@@ -1,6 +1,5 @@
 using System.Text;
 using System.Text.RegularExpressions;
-using KvStore.Daemon.Config.Legacy;
 
 namespace KvStore.Daemon.Config;
 

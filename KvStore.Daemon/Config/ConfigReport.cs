@@ -4,7 +4,7 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Daemon.Config;
 
 /// <summary>What `kvd check-config` prints: every key with its effective value and where that came from.</summary>
-public static class ConfigReport
+internal static class ConfigReport
 {
     public static void Write(TextWriter output, KvdConfig config)
     {

@@ -1,7 +1,7 @@
 namespace KvStore.Daemon.Config;
 
 /// <summary>Where a configuration is read from. Later sources win: defaults, file, environment file, environment, flags.</summary>
-public sealed record ConfigSources
+internal sealed record ConfigSources
 {
     /// <summary>The file that must exist (--config), or null: <see cref="DefaultFile"/>, if it exists.</summary>
     public string? File { get; init; }

@@ -1,7 +1,7 @@
 namespace KvStore.Daemon.Config;
 
 /// <summary>The text a setting has and where it came from: "default", a file's path, an environment variable or a flag.</summary>
-public sealed record ConfigValue(Setting Setting, string Text, string Origin)
+internal sealed record ConfigValue(Setting Setting, string Text, string Origin)
 {
     /// <summary>Its line in kvd.conf; 0 if it came from elsewhere.</summary>
     public int Line { get; init; }

@@ -7,7 +7,7 @@ namespace KvStore.Daemon.Config;
 /// <summary>
 /// The effective configuration of one node, checked. Sizes in bytes, times in milliseconds. What a key means and its default: <see cref="Settings"/>.
 /// </summary>
-public sealed record KvdConfig
+internal sealed record KvdConfig
 {
     /// <summary>A flush makes one table, and its filter has to fit into a block (80 MiB). At this size it fits even if all records are minimal.</summary>
     private const long MaxMemTableBytes = 2L << 30;
@@ -110,8 +110,6 @@ public sealed record KvdConfig
 
     public required long DeadNodeTimeoutMs { get; init; }
 
-    internal bool IsDeadNodeTimeoutGiven { get; init; }
-
     public required int TombstoneDays { get; init; }
 
     public required long MoveRate { get; init; }
@@ -180,7 +178,6 @@ public sealed record KvdConfig
             HeartbeatMs = ConfigValues.Milliseconds(reader[Settings.Heartbeat], 10, 60_000),
             TimeoutMs = ConfigValues.Milliseconds(reader[Settings.Timeout], 30, 600_000),
             MaxClockSkewMs = ConfigValues.Milliseconds(reader[Settings.MaxClockSkew], 1, 3_600_000),
-            IsDeadNodeTimeoutGiven = reader[Settings.DeadNodeTimeout].Origin != ConfigValue.DefaultOrigin,
             DeadNodeTimeoutMs = ConfigValues.Milliseconds(reader[Settings.DeadNodeTimeout], 0, LongestIntervalMs),
             TombstoneDays = ConfigValues.Count(reader[Settings.TombstoneDays], 1, 3_650),
             MoveRate = ConfigValues.Bytes(reader[Settings.MoveRate], 1 << 20, 1L << 40),

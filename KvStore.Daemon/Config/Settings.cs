@@ -1,7 +1,7 @@
 namespace KvStore.Daemon.Config;
 
 /// <summary>Every key there is. packaging/kvd.conf shows the same list to the operator, and a test compares the two.</summary>
-public static class Settings
+internal static class Settings
 {
     /// <summary>Read when no --config is given; need not exist.</summary>
     public const string DefaultFile = "/etc/kvd/kvd.conf";

@@ -9,7 +9,7 @@ namespace KvStore.Daemon.Config;
 /// <param name="Members">The addresses of the first members, as "host:port" in lower case. They are sorted, so all nodes agree on the first.</param>
 /// <param name="SecretPath">Absolute. Only an empty node reads the file.</param>
 /// <param name="Partitions">0 for the default.</param>
-public sealed record StaticCluster(IReadOnlyList<string> Members, string SecretPath, int Partitions)
+internal sealed record StaticCluster(IReadOnlyList<string> Members, string SecretPath, int Partitions)
 {
     /// <summary>Set by systemd, for LoadCredential= in the unit.</summary>
     private const string CredentialsVariable = "CREDENTIALS_DIRECTORY";

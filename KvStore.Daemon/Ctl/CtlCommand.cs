@@ -1,8 +1,8 @@
 using System.CommandLine;
+using KvStore.Core.Health;
 using KvStore.Daemon.Ctl.Framework.Help;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl;

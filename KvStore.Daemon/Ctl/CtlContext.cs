@@ -143,8 +143,7 @@ internal sealed class CtlContext(CtlStreams streams, GlobalOptions.Settings sett
     /// </summary>
     public async Task<AccessToken?> OwnTokenAsync(KvClient client)
     {
-        var topology = client.KnownTopology ?? await client.Admin.TopologyAsync(cancellation: interrupted);
-        if (settings.Credentials is null || topology.Level.Trial < FeatureLevel.OwnToken) return null;
+        if (settings.Credentials is null) return null;
         var request = new OtherRequest(FrameType.Tokens, OwnTokenRequest.Encode, isRepeatable: true);
         var reply = await client.AskAsync(Target.AnyNode, request, TokensReply.Decode, default, interrupted);
         return reply.Tokens is [var own] ? own : null;

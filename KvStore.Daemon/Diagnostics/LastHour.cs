@@ -1,6 +1,6 @@
+using KvStore.Core.Health;
 using KvStore.Core.Io;
 using KvStore.Daemon.Reporting;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Diagnostics;

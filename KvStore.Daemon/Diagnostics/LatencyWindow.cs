@@ -8,7 +8,7 @@ namespace KvStore.Daemon.Diagnostics;
 /// <see cref="LatencyHistogram"/> uses the same scheme with finer buckets. An observation is one interlocked increment, on any thread. The window is a ring of
 /// slices, and <see cref="Advance"/> drops the oldest.
 /// </summary>
-public sealed class LatencyWindow
+internal sealed class LatencyWindow
 {
     /// <summary>How often <see cref="Advance"/> is to be called: six slices make the minute.</summary>
     public static readonly TimeSpan SliceTime = TimeSpan.FromSeconds(Traffic.Seconds);

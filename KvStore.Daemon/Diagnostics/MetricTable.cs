@@ -1,8 +1,8 @@
 using System.Globalization;
+using KvStore.Core.Health;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Storage;
 using KvStore.Daemon.Reporting;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Services;
 using static KvStore.Daemon.Diagnostics.SampledMetric;
@@ -91,8 +91,6 @@ internal static class MetricTable
         Gauge("kvd_detached_oldest_seconds", "Age of the oldest write that waits to be merged; 0 if none.", s => s.Report.DetachedOldestMs / 1e3),
         Counter("kvd_detached_taken_total", "Fast writes that this node has kept to merge later.", ["cause"],
             s => [new(s.Totals.Sum(c => c.DetachedTaken), "cut_off"), new(s.Totals.Sum(c => c.Salvaged), "salvaged")]),
-        Counter("kvd_fast_writes_cut_total", "Deprecated: the same as kvd_detached_taken_total with the cause salvaged. These writes are merged, not lost.",
-            s => s.Totals.Sum(c => c.Salvaged)),
         Counter("kvd_merges_total",
             "Unreplicated fast writes that this node, as primary, was asked to merge.", ["result"], s =>
         [

@@ -12,7 +12,7 @@ namespace KvStore.Daemon.Diagnostics;
 /// The metrics of one node, in a registry of their own, because several nodes may share a process. Events are observed as they happen, on any thread and
 /// without allocation. The metrics of <see cref="MetricTable"/> are read at each scrape.
 /// </summary>
-public sealed class NodeMetrics : IDisposable
+internal sealed class NodeMetrics : IDisposable
 {
     private const double SecondsPerNanosecond = 1e-9;
 

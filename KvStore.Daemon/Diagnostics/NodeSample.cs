@@ -1,16 +1,16 @@
+using KvStore.Core.Health;
 using KvStore.Core.Io;
 using KvStore.Core.Node;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Raft;
 using KvStore.Core.Storage;
 using KvStore.Daemon.Reporting;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Diagnostics;
 
 /// <summary>The sources that the rows of <see cref="MetricTable"/> read at a scrape. The defaults describe a process in which no node runs.</summary>
-public sealed record NodeSample
+internal sealed record NodeSample
 {
     public static readonly NodeSample None = new();
 
@@ -107,4 +107,4 @@ public sealed record NodeSample
 }
 
 /// <summary>How far a peer lags in the partitions that this node leads. Entries and bytes are sums; the time is the maximum.</summary>
-public readonly record struct PeerLag(string Peer, long Entries, long Bytes, double Seconds, bool IsUp);
+internal readonly record struct PeerLag(string Peer, long Entries, long Bytes, double Seconds, bool IsUp);

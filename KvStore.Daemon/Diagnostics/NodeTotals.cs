@@ -9,7 +9,7 @@ namespace KvStore.Daemon.Diagnostics;
 /// The counters of the nodes that have run in this process. A rejoin opens a new node that counts from 0, but a Prometheus counter must not fall, so the
 /// metrics show the sum.
 /// </summary>
-public sealed record NodeTotals
+internal sealed record NodeTotals
 {
     public static readonly NodeTotals None = new();
 

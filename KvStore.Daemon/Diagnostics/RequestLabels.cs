@@ -1,7 +1,7 @@
 namespace KvStore.Daemon.Diagnostics;
 
 /// <summary>Label `mode`: the consistency that was asked for.</summary>
-public enum RequestMode
+internal enum RequestMode
 {
     Fast,
     Strong,
@@ -10,7 +10,7 @@ public enum RequestMode
 }
 
 /// <summary>Label `result`. For writes it follows the outcome that was reported, not the name of the error.</summary>
-public enum RequestResult
+internal enum RequestResult
 {
     Ok,
 

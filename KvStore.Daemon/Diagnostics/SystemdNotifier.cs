@@ -8,7 +8,7 @@ namespace KvStore.Daemon.Diagnostics;
 /// Notifies systemd of the service's state (sd_notify(3)) with one datagram of KEY=VALUE lines to the socket named by NOTIFY_SOCKET. Without that variable,
 /// every call does nothing. A message that cannot be sent is logged, and the service continues.
 /// </summary>
-public sealed class SystemdNotifier : IDisposable
+internal sealed class SystemdNotifier : IDisposable
 {
     /// <summary>The watchdog is pinged several times per interval, so that one lost or late ping does no harm.</summary>
     private const int PingsPerInterval = 4;

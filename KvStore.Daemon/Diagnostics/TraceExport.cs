@@ -1,9 +1,9 @@
 using System.Diagnostics;
 using KvStore.Core.Io;
 using KvStore.Core.Node.Tracing.Runtime;
+using KvStore.Core.Timelines;
 using KvStore.Daemon.Config;
 using KvStore.Protocol.Messages;
-using KvStore.Protocol.Tracing;
 using Microsoft.Extensions.Logging;
 using OpenTelemetry;
 using OpenTelemetry.Exporter;

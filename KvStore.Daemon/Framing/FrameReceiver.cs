@@ -99,7 +99,7 @@ internal sealed class FrameReceiver(
             if (capacity is not null && !capacity()) return Stop.Full;
             if (large is not null && FrameReader.ClaimOf(buffer) is var claim && claim <= connection.FrameLimit && LargeFrames.IsLarge(claim))
                 return Stop.Large;
-            if (!FrameReader.TryRead(ref buffer, connection.FrameLimit, connection.Checksum, out var frame)) return Stop.NeedsMore;
+            if (!FrameReader.TryRead(ref buffer, connection.FrameLimit, out var frame)) return Stop.NeedsMore;
             EndWait(ref frame);
             if (frame.Type == FrameType.Ping && _pongsAhead > 0) _pongsAhead--;
             else if (!handle(frame)) return Stop.Ended;
@@ -111,7 +111,7 @@ internal sealed class FrameReceiver(
     {
         var input = connection.Input;
         using var reservation = await frames.EnterAsync(ClientAddress.Of(connection.Remote).Host, length, input.CancelPendingRead);
-        using var frame = new PartialFrame(length, reservation.IsHeld) { Checksum = connection.Checksum };
+        using var frame = new PartialFrame(length, reservation.IsHeld);
         while (!frame.IsComplete)
         {
             var result = await input.ReadAsync();
@@ -168,7 +168,7 @@ internal sealed class FrameReceiver(
         if (!input.TryRead(out var result)) return false;
         var (here, ahead) = (result.Buffer, result.Buffer);
         var (frames, pings) = (0, 0);
-        while (here.Length != examined && FrameReader.TryRead(ref ahead, connection.FrameLimit, connection.Checksum, out var frame))
+        while (here.Length != examined && FrameReader.TryRead(ref ahead, connection.FrameLimit, out var frame))
         {
             if (++frames > _arrivedMs.Count) _arrivedMs.Enqueue(Environment.TickCount);
             if (frame.Type == FrameType.Ping && ++pings > _pongsAhead) connection.TrySend(FrameType.Pong, frame.RequestId, default);

@@ -1,5 +1,4 @@
 using KvStore.Daemon.Config;
-using KvStore.Daemon.Hosting.Legacy;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Hosting;
@@ -24,7 +23,6 @@ internal static class HostStatus
             Zone = config.Zone,
             BuildVersion = BuildInfo.Version,
         };
-        if (host.Node is { } node) report = report with { LagMs = FollowerLag.MsOf(node) };
         var backup = host.Backups.ReadFresh();
         return report with
         {

@@ -1,9 +1,9 @@
 using System.Globalization;
 using System.Text;
+using KvStore.Core.Health;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Diagnostics;
 using KvStore.Daemon.Listeners.Http;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Links;
 
 namespace KvStore.Daemon.Hosting;

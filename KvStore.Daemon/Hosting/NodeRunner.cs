@@ -43,7 +43,7 @@ internal sealed class NodeRunner(string directory, NodeOptions options, IPlatfor
             log.LogInformation(
                 "log replayed: {Records} records, {Bytes} bytes, torn tail {Torn} bytes", report.RecordsRead, report.BytesRead, report.TornBytes);
             opened.Learned = callbacks.Learned;
-            links.Attach(new RollbackGuard(opened, callbacks.Failed));
+            links.Attach(new OldCopyGuard(opened, callbacks.Failed));
             Links = links;
             Volatile.Write(ref _node, opened);
         }

@@ -1,3 +1,4 @@
+using KvStore.Core.Health;
 using KvStore.Core.Io;
 using KvStore.Core.Node;
 using KvStore.Daemon.Backup;
@@ -5,7 +6,6 @@ using KvStore.Daemon.Config;
 using KvStore.Daemon.Diagnostics;
 using KvStore.Daemon.Listeners;
 using KvStore.Daemon.Reporting;
-using KvStore.Protocol.Health;
 
 namespace KvStore.Daemon.Hosting;
 

@@ -1,8 +1,8 @@
 using System.ComponentModel;
 using System.Diagnostics;
+using KvStore.Core.Health;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Membership.Lifecycle;
-using KvStore.Protocol.Health;
 using Microsoft.Extensions.Logging;
 
 namespace KvStore.Daemon.Hosting;

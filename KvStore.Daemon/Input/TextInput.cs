@@ -2,8 +2,8 @@ using System.Buffers;
 using System.IO.Compression;
 using System.IO.Pipelines;
 using System.Text;
+using KvStore.Core.SnapshotFiles;
 using KvStore.Protocol.Messages;
-using KvStore.Protocol.Snapshots;
 
 namespace KvStore.Daemon.Input;
 

@@ -6,7 +6,7 @@ using Microsoft.Extensions.Logging;
 namespace KvStore.Daemon.Listeners;
 
 /// <summary>Accepts connections until it is cancelled, and retries when accept fails.</summary>
-public static class AcceptLoop
+internal static class AcceptLoop
 {
     private static readonly TimeSpan BackOff = TimeSpan.FromMilliseconds(100);
 

@@ -3,7 +3,6 @@ using System.Net.Sockets;
 using KvStore.Core.Io;
 using KvStore.Core.Io.Loops;
 using KvStore.Daemon.Framing;
-using KvStore.Daemon.Listeners.Legacy;
 using KvStore.Daemon.Listeners.Native;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
@@ -17,8 +16,8 @@ namespace KvStore.Daemon.Listeners;
 /// A request takes this path from accept to reply:
 /// <list type="number">
 /// <item>An accepted connection counts against <see cref="HandshakeLimits"/> until it is authenticated. An event loop serves it.</item>
-/// <item><see cref="ProtocolDetection"/> looks at its first bytes. After a TLS handshake, the path begins again inside the encryption. A
-/// <see cref="FrameChannel"/> then hides whether the caller speaks today's protocol or that of the preview.</item>
+/// <item><see cref="ProtocolDetection"/> looks at its first bytes. After a TLS handshake, the path begins again inside
+/// the encryption.</item>
 /// <item><see cref="HelloHandler"/> reads the Hello, and hands a peer to the peer links. A client gets a <see cref="Login"/>, and a slot from
 /// <see cref="ConnectionLimits"/>.</item>
 /// <item>Its <see cref="ClientSession"/> reads frames, and passes each request with the login's principal to <see cref="IListenerHost.Handle"/>.</item>
@@ -122,19 +121,19 @@ internal sealed class Listener : IDisposable
 
     private async Task ServeAsync(FrameConnection connection, ILink link, uint? localUser = null)
     {
-        FrameChannel channel = new NativeChannel(connection);
         try
         {
-            var protocol = connection.IsLocal || connection.IsEncrypted ? PortProtocol.Native : await ProtocolDetection.DetectAsync(connection);
-            if (protocol == PortProtocol.Legacy) channel = new LegacyChannel(connection, _clock);
-            if (link is TlsLink { IsTls12: true }) channel = new Tls12Channel(channel, _host);
-            await (protocol == PortProtocol.Tls
+            var isTls = !connection.IsLocal && !connection.IsEncrypted
+                && await ProtocolDetection.IsTlsAsync(connection);
+            await (isTls
                 ? connection.ReceiveAsync(() => ServeTlsAsync(connection, link))
-                : _hellos.ServeAsync(channel, localUser is { } user ? await LocalPeer.OfAsync(user) : null));
+                : _hellos.ServeAsync(
+                    connection, localUser is { } user ? await LocalPeer.OfAsync(user) : null,
+                    isTls12: link is TlsLink { IsTls12: true }));
         }
         catch (WireException malformed)
         {
-            channel.SendError(0, KvError.InvalidRequest, malformed.Message);
+            connection.SendError(0, KvError.InvalidRequest, malformed.Message);
         }
         catch (Exception e)
             when (e is IOException or SocketException or InvalidOperationException or OperationCanceledException)

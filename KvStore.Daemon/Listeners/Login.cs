@@ -4,6 +4,7 @@ using KvStore.Core.Node.Requests;
 using KvStore.Core.Ring;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
 using Microsoft.Extensions.Logging;
 
 namespace KvStore.Daemon.Listeners;

@@ -44,10 +44,9 @@ internal sealed class SizeSurvey
     /// <param name="separator">Ends the name of a folder. Null = a slash.</param>
     /// <exception cref="KvException">A request has failed.</exception>
     public static async Task<SizeSurvey> RunAsync(
-        FeatureLevel level, int partitions, byte[] prefix, int limit, Func<SizesRequest, Task<SizesReply>> ask,
+        int partitions, byte[] prefix, int limit, Func<SizesRequest, Task<SizesReply>> ask,
         byte[]? separator = null)
     {
-        level.RequireSupport(FeatureLevel.Retention, "sizes");
         if (prefix.Length > Limits.KeyBytes) throw new KvException(KvError.TooLarge, $"a prefix has at most {Limits.KeyBytes} bytes");
         if (separator is { Length: 0 or > SizesRequest.MaxSeparatorBytes })
         {
@@ -56,7 +55,6 @@ internal sealed class SizeSurvey
         }
 
         var first = separator is null ? new SizesRequest(0, prefix) : new(0, prefix) { Separator = separator };
-        if (first.HasOtherSeparator) level.RequireSupport(FeatureLevel.SizeSeparators, "other separators than /");
         var survey = new SizeSurvey(prefix, limit, ask);
         foreach (var partition in KeyPartition.HasTag(prefix) ? [KeyPartition.Of(prefix, partitions)] : Enumerable.Range(0, partitions))
             await survey.EnqueueAsync(new Source { Next = first with { Partition = (ushort)partition } });
@@ -67,7 +65,7 @@ internal sealed class SizeSurvey
 
     public static Task<SizeSurvey> RunAsync(
         KvClient client, byte[] prefix, int limit, byte[]? separator, CancellationToken cancellation) => RunAsync(
-        client.KnownTopology!.Level, client.KnownTopology.PartitionCount, prefix, limit,
+        client.KnownTopology!.PartitionCount, prefix, limit,
         request => client.AskAsync(
             new Target(request.Partition, ToPrimary: true), new OtherRequest(FrameType.Sizes, request.Encode, isRepeatable: true),
             SizesReply.Decode, default, cancellation).AsTask(),

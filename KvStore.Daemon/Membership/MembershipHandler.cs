@@ -4,12 +4,10 @@ using KvStore.Core.Node.Requests;
 using KvStore.Core.Node.Transport;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Membership.Joining;
-using KvStore.Daemon.Membership.Legacy;
 using KvStore.Daemon.Membership.Lifecycle;
 using KvStore.Daemon.Membership.Recovery;
 using KvStore.Daemon.Peers;
 using KvStore.Protocol.Client;
-using KvStore.Protocol.Legacy;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -32,7 +30,6 @@ internal sealed class MembershipHandler : IDisposable
     private readonly BootstrapAndJoin _bootstrap;
     private readonly JoinResponder _joins;
     private readonly ForcedRecovery _recovery;
-    private readonly LegacyBootstrap _legacy;
 
     /// <summary>Runs the operator's commands one at a time.</summary>
     private readonly SemaphoreSlim _commands = new(1);
@@ -43,7 +40,6 @@ internal sealed class MembershipHandler : IDisposable
         _bootstrap = new BootstrapAndJoin(lifecycle, platform, config, log);
         _joins = new JoinResponder(lifecycle, _bootstrap, config.NodeName, platform, log);
         _recovery = new ForcedRecovery(lifecycle, config.NodeName, platform, log);
-        _legacy = new LegacyBootstrap(new LegacyBootstrapSteps(lifecycle, _bootstrap, config, _commands), config);
     }
 
     /// <summary>Why this node cannot answer requests for data yet.</summary>
@@ -99,7 +95,6 @@ internal sealed class MembershipHandler : IDisposable
     {
         _bootstrap.Dispose();
         _recovery.Dispose();
-        _legacy.Dispose();
         _commands.Dispose();
     }
 
@@ -157,7 +152,6 @@ internal sealed class MembershipHandler : IDisposable
                 return output => OldWalBatch.EncodeReply(output, merged);
         }
 
-        if (type == FrameType.Bootstrap) return (await _legacy.AnswerAsync(BootstrapRequest.Decode(body.Span))).Encode;
         if (by == Identity.Operator) return await RunCommandAsync(type, body);
         throw new KvException(KvError.Unauthorized, "this node accepts commands for bootstrap, join, invitations, the secret, forced recovery and admission "
             + "only through its local socket")

@@ -7,7 +7,7 @@ namespace KvStore.Daemon.Notation;
 /// Durations as people write them: numbers with units, such as <c>250ms</c>, <c>1.5s</c>, <c>1h30m</c> or
 /// <c>2 days</c>. A day has 24 hours.
 /// </summary>
-public static partial class DurationText
+internal static partial class DurationText
 {
     private static readonly (string Suffix, long Ms)[] Units = [("ms", 1), ("s", 1_000), ("m", 60_000), ("h", 3_600_000), ("d", 86_400_000)];
 

@@ -3,7 +3,7 @@ using System.Globalization;
 namespace KvStore.Daemon.Notation;
 
 /// <summary>Sizes as people write them: a whole number of bytes, or one with a binary unit, <c>64MiB</c>.</summary>
-public static class SizeText
+internal static class SizeText
 {
     private static readonly (string Suffix, long Bytes)[] Units = [("TiB", 1L << 40), ("GiB", 1L << 30), ("MiB", 1L << 20), ("KiB", 1L << 10), ("B", 1)];
 

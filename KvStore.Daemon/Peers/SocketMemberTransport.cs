@@ -19,7 +19,8 @@ internal sealed class SocketMemberTransport : IMemberTransport
     public async Task<byte[]> RequestAsync(
         string address, Hello hello, FrameType type, ReadOnlyMemory<byte> body, TimeSpan timeout, Credentials? credentials, CancellationToken stop)
     {
-        var (connection, _) = await DialAsync(address, hello, timeout, credentials, stop);
+        var (connection, ack) = await DialAsync(address, hello, timeout, credentials, stop);
+        FeatureLevel.RequireFloor(ack, address, connection);
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(stop);
         using var end = limit.Token.Register(connection.Dispose);
         limit.CancelAfter(timeout);

@@ -37,8 +37,6 @@ internal static class ActivityDocument
         .Add("missing_nodes", Shape.Texts, top => top.Names.All(top.Reply.Missing),
             "the nodes that have not answered; their requests are missing");
 
-    public static void RequireSupport(FeatureLevel level) => level.RequireSupport(FeatureLevel.Retention, "the busiest clients and keys");
-
     public static DocumentWriter Json(ActivityReply activity, NodeNames names) =>
         s_fields.Json(Schema, (activity, names));
 

@@ -1,5 +1,5 @@
 using System.Globalization;
-using KvStore.Protocol.Health;
+using KvStore.Core.Health;
 
 namespace KvStore.Daemon.Reporting;
 

@@ -10,12 +10,9 @@ internal static class LeaseListing
 
     /// <summary>Returns the leases whose name has a prefix, in the order of their names.</summary>
     /// <param name="ask">Fetches one page.</param>
-    public static async Task<List<LeaseInfo>> ListAsync(FeatureLevel level, int partitions, byte[] prefix, Func<LeasesRequest, Task<LeasesReply>> ask)
+    public static async Task<List<LeaseInfo>> ListAsync(int partitions, byte[] prefix, Func<LeasesRequest, Task<LeasesReply>> ask)
     {
         var found = new List<LeaseInfo>();
-
-        // Below this level there are no leases, and a member may run a release that does not know the request.
-        if (level.Number < FeatureLevel.Coordination) return found;
         foreach (var some in Enumerable.Range(0, partitions).Chunk(AtOnce))
         {
             var parts = await Task.WhenAll(some.Select(partition => ReadAsync(new LeasesRequest((ushort)partition, prefix), ask)));

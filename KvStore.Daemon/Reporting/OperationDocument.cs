@@ -1,5 +1,5 @@
 using System.Text;
-using KvStore.Protocol.Health;
+using KvStore.Core.Health;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Reporting;

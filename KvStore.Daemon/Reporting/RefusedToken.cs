@@ -1,4 +1,4 @@
-using KvStore.Protocol.Health;
+using KvStore.Core.Health;
 
 namespace KvStore.Daemon.Reporting;
 

@@ -1,3 +1,4 @@
+using KvStore.Core.Rollouts;
 using KvStore.Protocol.Services;
 
 namespace KvStore.Daemon.Reporting;

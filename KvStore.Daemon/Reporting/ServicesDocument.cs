@@ -1,6 +1,7 @@
 using System.Text;
 using System.Text.Json;
-using KvStore.Protocol.Health;
+using KvStore.Core.Health;
+using KvStore.Core.Rollouts;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Services;
 
@@ -17,7 +18,7 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
 
     private const string Reporters =
         "Only 'kvctl exec --restart-on-change', 'kvctl watch -- CMD' and the .NET provider report. Plain 'kvctl exec', "
-        + "the Python and Node clients, other programs and releases before 0.6 do not";
+        + "the Python and Node clients and other programs do not";
 
     private static readonly (ServiceMarks Mark, string Word)[] s_lacks =
     [
@@ -210,8 +211,6 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
 
     private string MessageOf(RolloutProblem problem, bool advises = true) => problem switch
     {
-        RolloutProblem.OldNodes =>
-            "reports of services need release 0.6 on all nodes. Upgrade them: 'kvctl cluster status' shows their releases",
         RolloutProblem.NoMajority =>
             $"no majority of the nodes answers ({Absence()}). 'kvctl cluster status' shows their state",
         RolloutProblem.NodesStarting =>

@@ -1,6 +1,5 @@
 using System.Text;
-using KvStore.Daemon.Reporting.Legacy;
-using KvStore.Protocol.Health;
+using KvStore.Core.Health;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Reporting;
@@ -42,8 +41,7 @@ internal static class StatusDocument
             "leases, including those of locks, in the partitions that it leads")
         .Add("skew_ms", Shape.Integer.OrNull(), status => status?.SkewMs,
             "its clock offset from the cluster time; positive is ahead")
-        .Add("release", Shape.Text.OrNull(), status => status?.BuildVersion, "the version of kvd that it runs")
-        .Include(OldFields.NodeVersion, status => status?.BuildVersion);
+        .Add("release", Shape.Text.OrNull(), status => status?.BuildVersion, "the version of kvd that it runs");
 
     private static readonly Fields<(MemberHealth Health, double Owns)> s_member =
         new Fields<(MemberHealth Health, double Owns)>()

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text;
-using KvStore.Protocol.Health;
+using KvStore.Core.Health;
+using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Reporting;
 

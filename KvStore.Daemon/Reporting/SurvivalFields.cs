@@ -1,4 +1,4 @@
-using KvStore.Protocol.Health;
+using KvStore.Core.Health;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Reporting;

@@ -1,4 +1,5 @@
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Reporting;
 

@@ -1,5 +1,5 @@
 using System.Globalization;
-using KvStore.Protocol.Tracing;
+using KvStore.Core.Timelines;
 
 namespace KvStore.Daemon.Reporting;
 

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Numerics;
 using System.Runtime.InteropServices;
 
@@ -8,8 +7,7 @@ namespace KvStore.Protocol.Checksums;
 /// CRC-32C (Castagnoli; RFC 3720, appendix B.4): polynomial 0x1EDC6F41, reflected, initial value and final XOR all ones. Frames, the log and
 /// snapshots carry it. Processors have an instruction for it, which the runtime uses where it can.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class Crc32C
+internal static class Crc32C
 {
     private const int StrandBytes = 4096;
     private static readonly uint[] Skipped = SkipEach();

@@ -1,5 +1,3 @@
-using System.ComponentModel;
-
 namespace KvStore.Protocol.Client;
 
 /// <summary>Finds the cluster and the token in options and in the environment. kvctl and <see cref="KvClient"/> share these rules.</summary>
@@ -8,8 +6,7 @@ namespace KvStore.Protocol.Client;
 /// comes from the option, else from KVCTL_TOKEN_FILE; its hosts are used unless endpoints are given. The option for a token file also overrides
 /// KVCTL_ENDPOINTS. The systemd credential named kvd is used only if none of these is set.
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class ConnectionSource
+internal static class ConnectionSource
 {
     public const string EndpointsVariable = "KVCTL_ENDPOINTS";
     public const string TokenFileVariable = "KVCTL_TOKEN_FILE";

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using KvStore.Protocol.Links;
 
 namespace KvStore.Protocol.Client;
@@ -9,8 +8,7 @@ namespace KvStore.Protocol.Client;
 /// <param name="Name">The name of the token, for display only.</param>
 /// <param name="Endpoints">As in <see cref="KvClientOptions.Endpoints"/>.</param>
 /// <param name="Credentials">As in <see cref="KvClientOptions.Credentials"/>.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record ConnectionString(string Name, IReadOnlyList<string> Endpoints, Credentials Credentials)
+internal sealed record ConnectionString(string Name, IReadOnlyList<string> Endpoints, Credentials Credentials)
 {
     public const string Scheme = "kvd://";
 

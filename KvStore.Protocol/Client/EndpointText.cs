@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Text.RegularExpressions;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
@@ -6,8 +5,7 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Protocol.Client;
 
 /// <summary>Lists of node addresses: `host:port`, `[v6]:port` or the path of a local socket, separated by commas.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static partial class EndpointText
+internal static partial class EndpointText
 {
     /// <summary>Splits a list; null, with the reason in <paramref name="error"/>, if one part is not an address or is listed twice.</summary>
     public static string[]? Parse(string text, out string error)

@@ -17,9 +17,6 @@ internal sealed class KeyHistoryReader(FeatureLevel level, int partitions, Func<
     public static KvException NotEnabled(ReadOnlySpan<byte> key) =>
         new(KvError.NotFound, $"no history is kept for '{Utf8Text.Display(key)}'") { Advice = EnableAdvice };
 
-    /// <summary>Whether the cluster can have key histories. If not, a member may not know the request.</summary>
-    public bool IsSupported => level.Number >= FeatureLevel.Retention;
-
     /// <exception cref="KvException">No policy covers the key, or the request has failed.</exception>
     public async Task<KeyHistory> ReadAsync(ReadOnlyMemory<byte> key, long sinceMs = 0, bool omitsValues = false)
     {
@@ -45,18 +42,16 @@ internal sealed class KeyHistoryReader(FeatureLevel level, int partitions, Func<
     }
 
     /// <summary>Asks one partition for the policies that apply to a key or under a prefix, and for the cluster's clock.</summary>
-    public Task<KeyHistoryReply> PoliciesAsync(ReadOnlyMemory<byte> prefix) => IsSupported
-        ? AskAsync(new KeyHistoryRequest(HistoryScope.Policies, prefix) { Partition = KeyPartition.Of(prefix.Span, partitions) })
-        : Task.FromResult(new KeyHistoryReply(HistoryPolicies.None, 0, default, []));
+    public Task<KeyHistoryReply> PoliciesAsync(ReadOnlyMemory<byte> prefix) => AskAsync(
+        new KeyHistoryRequest(HistoryScope.Policies, prefix) { Partition = KeyPartition.Of(prefix.Span, partitions) });
 
     /// <summary>Reads page after page, from the request's partition and cursor on. Each comes with the request for the next, or null.</summary>
     /// <exception cref="KvException">No policy covers any key with the prefix, or a request has failed.</exception>
     public async IAsyncEnumerable<(KeyHistoryRequest? Next, KeyHistoryReply Page)> PagesAsync(KeyHistoryRequest first)
     {
         var needsPolicy = first.Scope != HistoryScope.Policies;
-        if (!IsSupported && needsPolicy) throw NotEnabled(first.Prefix.Span);
         var isInOne = first.Scope == HistoryScope.Key || KeyPartition.HasTag(first.Prefix.Span);
-        var next = !IsSupported ? null : isInOne ? first with { Partition = KeyPartition.Of(first.Prefix.Span, partitions) } : first;
+        KeyHistoryRequest? next = isInOne ? first with { Partition = KeyPartition.Of(first.Prefix.Span, partitions) } : first;
         while (next is { } request)
         {
             var page = await AskAsync(request).ConfigureAwait(false);
@@ -68,9 +63,6 @@ internal sealed class KeyHistoryReader(FeatureLevel level, int partitions, Func<
         }
     }
 
-    private Task<KeyHistoryReply> AskAsync(KeyHistoryRequest request) => ask(request with
-    {
-        IncludesManual = IncludesManual && level.Number >= FeatureLevel.ManualChanges,
-        IncludesInherited = IncludesManual && level.Number >= FeatureLevel.HistoryLineage,
-    });
+    private Task<KeyHistoryReply> AskAsync(KeyHistoryRequest request) =>
+        ask(request with { IncludesManual = IncludesManual, IncludesInherited = IncludesManual });
 }

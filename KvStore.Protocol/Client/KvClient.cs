@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Runtime.CompilerServices;
 using KvStore.Protocol.Client.Leasing;
 using KvStore.Protocol.Client.Watching;
@@ -69,15 +68,13 @@ public sealed partial class KvClient : IKvClient, IAsyncDisposable, IDisposable
     public KvAdmin Admin { get; }
 
     /// <summary>The topology that the client routes by. Null in coordinator-only mode, and until the cluster is bootstrapped.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public TopologyReply? KnownTopology => _router.Table?.Topology;
+    internal TopologyReply? KnownTopology => _router.Table?.Topology;
 
     /// <summary>The cluster time as the nodes reported it, in milliseconds since the Unix epoch. 0 = unknown.</summary>
     public ulong ClusterTimeMs => _channels.Ids.NowMs;
 
     /// <summary>The credentials that the client authenticates with. Null if it has none, as on an open cluster.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public Credentials? Credentials => _channels.Credentials;
+    internal Credentials? Credentials => _channels.Credentials;
 
     /// <summary>Whether at least one connection is open.</summary>
     public bool HasOpenConnection => _channels.HasOpenConnection;
@@ -226,8 +223,7 @@ public sealed partial class KvClient : IKvClient, IAsyncDisposable, IDisposable
     /// <param name="batch">1 to 1,000 operations on keys of one partition. It must not change until the task has completed.</param>
     /// <param name="mode">When the batch is acknowledged. The default value means strong.</param>
     /// <returns>The result that all operations share.</returns>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public ValueTask<WriteResult> BatchAsync(WriteBatch batch, WriteMode mode, CancellationToken cancellation = default) =>
+    internal ValueTask<WriteResult> BatchAsync(WriteBatch batch, WriteMode mode, CancellationToken cancellation = default) =>
         BatchAsync(batch, mode, hasId: true, cancellation);
 
     /// <param name="hasId">Without an idempotency id, the batch is not repeated after a lost reply.</param>
@@ -380,8 +376,9 @@ public sealed partial class KvClient : IKvClient, IAsyncDisposable, IDisposable
         TopologyReply topology;
         try
         {
-            topology = WithHintEpoch(
-                await AskAsync(Target.AnyNode, new OtherRequest(FrameType.Topology), TopologyReply.Decode, timeout, cancellation).ConfigureAwait(false));
+            var request = new OtherRequest(FrameType.Topology);
+            topology = await AskAsync(Target.AnyNode, request, TopologyReply.Decode, timeout, cancellation)
+                .ConfigureAwait(false);
         }
         catch (KvException failure) when (!_hasConnected || outcome != Outcome.None)
         {

@@ -31,8 +31,8 @@ public static partial class KvClientExtensions
     internal static async ValueTask<KeyHistoryReader> HistoryReaderAsync(
         this KvClient client, CancellationToken cancellation, bool includesManual = true)
     {
-        var topology = client.KnownTopology is { Level.Number: >= FeatureLevel.Retention } known ? known
-            : await client.Admin.TopologyAsync(cancellation: cancellation).ConfigureAwait(false);
+        var topology = client.KnownTopology
+            ?? await client.Admin.TopologyAsync(cancellation: cancellation).ConfigureAwait(false);
         return new KeyHistoryReader(topology.Level, topology.PartitionCount, request => client.AskAsync(
             new Target(request.Partition, ToPrimary: true), new OtherRequest(FrameType.KeyHistory, request.Encode, isRepeatable: true),
             KeyHistoryReply.Decode, default, cancellation).AsTask())

@@ -95,6 +95,7 @@ internal sealed class NodeConnection : IDisposable
             HasOwnThreads = options.HasOwnThreads,
         };
         var (connection, ack) = await Dialler.DialAsync(address, call, DnsCache.Shared, cancellation).ConfigureAwait(false);
+        FeatureLevel.RequireFloor(ack, address, connection);
         var opened = new NodeConnection(address, connection, options, timer, ack, Deadline.NowMs - startMs, compresses);
         _ = connection.ReceiveAsync(opened.ReceiveAsync);
         return opened;

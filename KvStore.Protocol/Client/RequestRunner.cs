@@ -53,9 +53,7 @@ internal sealed class RequestRunner(Router router, WriteIds ids, TimeProvider ti
             if (isOutside) channel!.PassBy();
             var mayRetry = policy.MayRetry(reply, out var pauseMs) || (isOutside && IsAnotherLeft(target, channel));
             if (!mayRetry || !policy.HasTimeAfter(pauseMs, deadline.RemainingMs, reply.Error?.Code == KvError.Overloaded))
-                throw reply.Error?.Code == KvError.InvalidRequest && FeatureLevelRefusal.Of(body, LevelAt(channel)) is { } refusal
-                    ? new KvException(refusal, policy.OutcomeOf(reply))
-                    : ToException(reply, policy.OutcomeOf(reply));
+                throw ToException(reply, policy.OutcomeOf(reply));
 
             // Another node would only forward the write to the same primary.
             avoid = reply.Error is { IsPrimaryOverloaded: true } ? null : channel;
@@ -123,10 +121,6 @@ internal sealed class RequestRunner(Router router, WriteIds ids, TimeProvider ti
         if (partition is { } known && (knowsLeader || error is { Code: KvError.NotLeader })) table.LearnLeader(known, error!.Leader);
         if (!knowsLeader) router.Refresh();
     }
-
-    /// <summary>The cluster's feature level is at most that of the node that has answered. A client that does not route has no topology.</summary>
-    private byte LevelAt(NodeChannel? asked) =>
-        Math.Min(router.Table?.Topology.Level.Number ?? byte.MaxValue, asked?.Ready()?.Handshake.FeatureLevel ?? byte.MaxValue);
 
     /// <summary>Whether another endpoint is worth trying. A node without a cluster says nothing about the client's other endpoints.</summary>
     private bool IsAnotherLeft(in Target target, NodeChannel? asked) => router.Choose(target, 0, asked) is { IsPreferable: true };

@@ -1,11 +1,8 @@
-using System.ComponentModel;
-
 namespace KvStore.Protocol.Links;
 
 /// <summary>What a caller needs, beside an address, to connect to the nodes of a secured cluster.</summary>
 /// <param name="Cluster">The pin of the cluster key. The caller sends nothing to a server that has another key.</param>
 /// <param name="Secret">The secret that authenticates the caller. Empty = anonymous.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record Credentials(KeyPin Cluster, ReadOnlyMemory<byte> Secret)
 {
     /// <summary>The credentials for the previous key, which some nodes may still have during a key rotation.</summary>

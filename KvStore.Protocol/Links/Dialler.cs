@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.ComponentModel;
 using System.Net;
 using System.Net.Sockets;
 using System.Runtime.ExceptionServices;
@@ -11,8 +10,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Protocol.Links;
 
 /// <summary>Opens connections to nodes, for clients and for other nodes: DNS lookup, socket, TLS, Hello out, HelloAck or Error in.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class Dialler
+internal static class Dialler
 {
     /// <param name="address">See <see cref="NodeAddress"/>.</param>
     /// <param name="patience">

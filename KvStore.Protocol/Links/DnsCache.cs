@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using System.ComponentModel;
 using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
@@ -10,8 +9,7 @@ namespace KvStore.Protocol.Links;
 /// Resolves host names, and keeps the last answer for each. Every use asks the system again. The last answer serves only while the name server is slow or
 /// does not answer (as in RFC 8767).
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class DnsCache
+internal sealed class DnsCache
 {
     private readonly ConcurrentDictionary<string, Entry> _entries = new(StringComparer.OrdinalIgnoreCase);
     private readonly Func<string, IPAddress[]> _lookUp;

@@ -1,13 +1,10 @@
-using System.ComponentModel;
-
-namespace KvStore.Protocol.Wire;
+namespace KvStore.Protocol.Links;
 
 /// <summary>
 /// While a thread handles a read, or an iteration of its event loop, the frames that it sends are only queued. They leave together when the thread is done.
 /// Otherwise every request and every reply would cost a separate system call.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class FlushScope
+internal static class FlushScope
 {
     [ThreadStatic]
     private static List<OutgoingQueue>? t_waiting;

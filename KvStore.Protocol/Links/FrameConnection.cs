@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.IO.Pipelines;
 using System.Net;
 using System.Net.Sockets;
@@ -10,8 +9,7 @@ namespace KvStore.Protocol.Links;
 /// A connection that carries frames, at either end, over TCP or a local socket. Many threads send, and one loop receives. Sent frames are queued, so that those
 /// of many threads leave in one system call.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class FrameConnection : IDisposable
+internal sealed class FrameConnection : IDisposable
 {
     private readonly ILink _link;
     private long _lastReceivedMs = Environment.TickCount64;
@@ -99,10 +97,6 @@ public sealed class FrameConnection : IDisposable
     /// <summary>The largest length field accepted; raised once the handshake is done.</summary>
     public int FrameLimit { get; set; } = Limits.HandshakeFrameBytes;
 
-    /// <summary>A server sets it before the handshake, if the client is of an older release.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public FrameChecksum Checksum { get; set; }
-
     internal OutgoingQueue Outgoing { get; }
 
     /// <summary>Called when <see cref="PendingBytes"/> has fallen, on any thread. It must not block or throw.</summary>
@@ -121,15 +115,8 @@ public sealed class FrameConnection : IDisposable
         try
         {
             ulong offset = 0;
-            if (Checksum != FrameChecksum.Xxh3)
-            {
-                var rest = FrameWriter.WriteStart(frame, type, requestId, body, options);
-                return Outgoing.TryAppend(frame.Written, ref offset, rest);
-            }
-
-            FrameWriter.Write(frame, type, requestId, body, options);
-            LegacyChecksum.Seal(frame.From(0));
-            return Outgoing.TryAppend(frame.Written);
+            var rest = FrameWriter.WriteStart(frame, type, requestId, body, options);
+            return Outgoing.TryAppend(frame.Written, ref offset, rest);
         }
         finally
         {

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Net;
 
 namespace KvStore.Protocol.Links;
@@ -7,8 +6,7 @@ namespace KvStore.Protocol.Links;
 /// Connects to the first address of a host that accepts (RFC 8305, section 5). The next attempt starts when one fails, or after 250 ms. The earlier attempts
 /// continue meanwhile.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class HappyEyeballs
+internal static class HappyEyeballs
 {
     private static readonly TimeSpan s_attemptDelay = TimeSpan.FromMilliseconds(250);
 

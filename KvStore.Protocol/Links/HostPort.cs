@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
@@ -6,8 +5,7 @@ using System.Net.Sockets;
 namespace KvStore.Protocol.Links;
 
 /// <summary>"host:port"; an IPv6 host stands in brackets, "[::1]:7400". The host is kept without them.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct HostPort(string Host, int Port)
+internal readonly record struct HostPort(string Host, int Port)
 {
     private const int LongestHostName = 253;
 

@@ -1,11 +1,9 @@
-using System.ComponentModel;
 using System.IO.Pipelines;
 
 namespace KvStore.Protocol.Links;
 
 /// <summary>The byte stream of one connection, in both directions. The implementation decides which threads serve its socket.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public interface ILink : IDisposable
+internal interface ILink : IDisposable
 {
     /// <summary>What has been received.</summary>
     PipeReader Input { get; }

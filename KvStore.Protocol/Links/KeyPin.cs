@@ -1,6 +1,5 @@
 using System.Buffers.Binary;
 using System.Buffers.Text;
-using System.ComponentModel;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 
@@ -9,7 +8,6 @@ namespace KvStore.Protocol.Links;
 /// <summary>A pinned key: the SHA-256 of the public key. A client that knows it needs no certificate authority.</summary>
 /// <param name="High">The first 16 bytes, big-endian.</param>
 /// <param name="Low">The last 16 bytes.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct KeyPin(UInt128 High, UInt128 Low)
 {
     internal const string ServerNameEnd = ".kvd";

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Net;
 using System.Net.Sockets;
 using System.Text;
@@ -7,8 +6,7 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Protocol.Links;
 
 /// <summary>Where a node can be reached: a <see cref="HostPort"/>, or the path of its local socket, which is known by a slash.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class NodeAddress
+internal static class NodeAddress
 {
     /// <summary>The limit of Linux (sun_path, without the last zero).</summary>
     private const int LongestPathBytes = 107;

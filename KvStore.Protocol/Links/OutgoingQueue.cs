@@ -1,7 +1,6 @@
-using System.ComponentModel;
-using KvStore.Protocol.Links;
+using KvStore.Protocol.Wire;
 
-namespace KvStore.Protocol.Wire;
+namespace KvStore.Protocol.Links;
 
 /// <summary>
 /// The outgoing bytes of one connection. Any number of threads append frames under a short lock. One of them at a time gives everything to the
@@ -12,8 +11,7 @@ namespace KvStore.Protocol.Wire;
 /// Called once when the connection accepts nothing more, with the cause if there is one. It is not called after <see cref="Dispose"/>.
 /// </param>
 /// <param name="onTaken">Called each time when the socket has taken what it was given, or most of it.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class OutgoingQueue(ILink link, Action<Exception?> onBroken, Action? onTaken = null) : IDisposable
+internal sealed class OutgoingQueue(ILink link, Action<Exception?> onBroken, Action? onTaken = null) : IDisposable
 {
     /// <summary>
     /// A long queue is kept in buffers of this size. One growing buffer would take up to twice what it holds, leave as much garbage, and be returned only when

@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.ComponentModel;
 using System.IO.Pipelines;
 using System.Runtime.ExceptionServices;
 
@@ -12,8 +11,7 @@ namespace KvStore.Protocol.Links;
 /// Bytes never move, so a reader may keep them across awaits and threads until it advances. An array returns to the pool as soon as it is consumed, and the
 /// pool gives a thread the array that it returned last. So an idle link holds no memory, and all links of an event loop mostly receive into the same array.
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class ReceiveBuffer
+internal sealed class ReceiveBuffer
 {
     /// <summary>The size of the smallest array.</summary>
     public const int MinBytes = 4 << 10;

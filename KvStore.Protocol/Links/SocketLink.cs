@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.IO.Pipelines;
 using System.Net.Sockets;
 using Pipelines.Sockets.Unofficial;
@@ -6,8 +5,7 @@ using Pipelines.Sockets.Unofficial;
 namespace KvStore.Protocol.Links;
 
 /// <summary>A link for clients, and for a node's one-off requests. The threads of the runtime serve it.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class SocketLink(Socket socket) : ILink
+internal sealed class SocketLink(Socket socket) : ILink
 {
     /// <summary>The sending thread makes the system call itself, and wakes no other thread.</summary>
     private static readonly PipeOptions SendOptions = Inline(1 << 20);

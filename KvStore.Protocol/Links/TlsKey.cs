@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Net.Security;
 using System.Security.Authentication;
 using System.Security.Cryptography;
@@ -13,8 +12,7 @@ namespace KvStore.Protocol.Links;
 /// <remarks>
 /// Both sides allow resumption, because only then does the runtime keep its OpenSSL context. Creating one costs more than the handshake itself.
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class TlsKey : IDisposable
+internal sealed class TlsKey : IDisposable
 {
     private static readonly DateTimeOffset s_begin = new(2000, 1, 1, 0, 0, 0, TimeSpan.Zero);
     private static readonly DateTimeOffset s_end = new(9999, 12, 31, 0, 0, 0, TimeSpan.Zero);

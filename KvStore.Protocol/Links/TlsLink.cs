@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.IO.Pipelines;
 using System.Net.Security;
 using System.Security.Authentication;
@@ -7,8 +6,7 @@ using System.Security.Cryptography.X509Certificates;
 namespace KvStore.Protocol.Links;
 
 /// <summary>Encrypts a link with TLS. The reader of <see cref="Input"/> decrypts, and the sender encrypts, each on its own thread.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class TlsLink : ILink
+internal sealed class TlsLink : ILink
 {
     /// <summary>After so many bytes, <see cref="BytesSent"/> is brought up to date. Otherwise a slow connection would look like a dead one.</summary>
     private const int PartBytes = 64 << 10;

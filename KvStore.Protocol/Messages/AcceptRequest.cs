@@ -1,12 +1,10 @@
 using System.Buffers;
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
 
 /// <summary>What an operator takes responsibility for.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum AcceptedRisk : byte
+internal enum AcceptedRisk : byte
 {
     /// <summary>The receiver runs on a cloned directory, and takes part although not all members have admitted it.</summary>
     Clone = 1,
@@ -21,11 +19,9 @@ public enum AcceptedRisk : byte
 /// u8 risk
 /// </code>
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record AcceptRequest(AcceptedRisk Risk)
+internal sealed record AcceptRequest(AcceptedRisk Risk)
 {
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public void Encode(IBufferWriter<byte> output)
+    internal void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
         writer.UInt8((byte)Risk);
@@ -33,8 +29,7 @@ public sealed record AcceptRequest(AcceptedRisk Risk)
     }
 
     /// <exception cref="WireException">Truncated or malformed.</exception>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public static AcceptRequest Decode(ReadOnlySpan<byte> body)
+    internal static AcceptRequest Decode(ReadOnlySpan<byte> body)
     {
         var reader = new WireReader(body);
         var risk = (AcceptedRisk)reader.ReadUInt8();
@@ -45,11 +40,9 @@ public sealed record AcceptRequest(AcceptedRisk Risk)
 
 /// <summary>The answer to an <see cref="AcceptRequest"/>.</summary>
 /// <param name="Nodes">The names of the members concerned. Empty if there was nothing to accept.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record AcceptReply(IReadOnlyList<string> Nodes)
+internal sealed record AcceptReply(IReadOnlyList<string> Nodes)
 {
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public void Encode(IBufferWriter<byte> output)
+    internal void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
         writer.List(Nodes, static (ref WireWriter element, string name) => element.String(name));
@@ -57,7 +50,6 @@ public sealed record AcceptReply(IReadOnlyList<string> Nodes)
     }
 
     /// <exception cref="WireException">Truncated or malformed.</exception>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public static AcceptReply Decode(ReadOnlySpan<byte> body) =>
+    internal static AcceptReply Decode(ReadOnlySpan<byte> body) =>
         new(WireReader.OpenAtEnd(body).ReadList(static (ref WireReader element) => element.ReadString(), ushort.MaxValue));
 }

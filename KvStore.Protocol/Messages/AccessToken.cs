@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Security.Cryptography;
 using KvStore.Protocol.Wire;
 
@@ -12,8 +11,7 @@ namespace KvStore.Protocol.Messages;
 /// </summary>
 /// <param name="Name">Unique in the cluster.</param>
 /// <param name="Role">What it allows.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record AccessToken(string Name, AccessRole Role)
+internal sealed record AccessToken(string Name, AccessRole Role)
 {
     /// <summary>The name of the token for anonymous callers, including those that do not encrypt.</summary>
     public const string Anybody = "anybody";
@@ -68,8 +66,7 @@ public sealed record AccessToken(string Name, AccessRole Role)
     public AccessToken Replaced() => this with { Hash = NextHash, NextHash = default };
 
     /// <summary>Returns why no token can have this name, or null.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public static string? FaultOfName(string name) =>
+    internal static string? FaultOfName(string name) =>
         name.Length is > 0 and <= MostNameBytes && name.All(letter => char.IsAsciiLetterOrDigit(letter) || letter is '.' or '-' or '_')
             ? null
             : $"the name of a token has 1 to {MostNameBytes} letters, digits, dots, hyphens or underscores";
@@ -80,8 +77,7 @@ public sealed record AccessToken(string Name, AccessRole Role)
     public bool Has(ReadOnlySpan<byte> hash) =>
         CryptographicOperations.FixedTimeEquals(Hash.Span, hash) | CryptographicOperations.FixedTimeEquals(NextHash.Span, hash);
 
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public void Encode(ref WireWriter writer)
+    internal void Encode(ref WireWriter writer)
     {
         writer.String(Name);
         writer.UInt8((byte)Role);
@@ -138,8 +134,7 @@ public sealed record AccessToken(string Name, AccessRole Role)
     }
 
     /// <exception cref="WireException">Truncated or malformed.</exception>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public static AccessToken Decode(ref WireReader reader)
+    internal static AccessToken Decode(ref WireReader reader)
     {
         var name = reader.ReadString();
         var role = reader.ReadUInt8() is >= 1 and <= 4 and var known

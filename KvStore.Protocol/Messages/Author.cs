@@ -38,7 +38,6 @@ internal sealed record Author(AuthorKind Kind, string Name, string Host)
 
     public static Author Unknown { get; } = new(AuthorKind.Unknown, "", "");
 
-    /// <summary>A manual origin needs <see cref="FeatureLevel.ManualChanges"/>.</summary>
     public WriteOrigin WriteOrigin { get; init; }
 
     public bool IsManual => WriteOrigin.IsManual;

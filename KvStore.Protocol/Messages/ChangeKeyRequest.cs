@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
@@ -10,11 +9,9 @@ namespace KvStore.Protocol.Messages;
 /// u8 flags (1 retire the previous key)
 /// </code>
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record ChangeKeyRequest(bool EndsOlder)
+internal sealed record ChangeKeyRequest(bool EndsOlder)
 {
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public void Encode(IBufferWriter<byte> output)
+    internal void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
         writer.Bool(EndsOlder);
@@ -22,8 +19,7 @@ public sealed record ChangeKeyRequest(bool EndsOlder)
     }
 
     /// <exception cref="WireException">Truncated or malformed.</exception>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public static ChangeKeyRequest Decode(ReadOnlySpan<byte> body)
+    internal static ChangeKeyRequest Decode(ReadOnlySpan<byte> body)
     {
         var reader = new WireReader(body);
         var request = new ChangeKeyRequest(reader.ReadBool());

@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
@@ -11,8 +10,7 @@ namespace KvStore.Protocol.Messages;
 /// list of strings: warnings, bytes32 <see cref="TopologyReply"/> (empty = none)
 /// </code>
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record ChangeReply
+internal sealed record ChangeReply
 {
     /// <summary>The topology version with the change. A member that has this one, or a newer one, acts on the change.</summary>
     public required ulong Version { get; init; }
@@ -41,11 +39,10 @@ public sealed record ChangeReply
     /// <summary>What else the operator should know about the change, each as whole sentences.</summary>
     internal IReadOnlyList<string> Warnings { get; init; } = [];
 
-    /// <summary>The topology with the change, if that concerns the placement. Null otherwise, and from older releases.</summary>
+    /// <summary>The topology with the change, if that concerns the placement. Null otherwise.</summary>
     internal TopologyReply? Topology { get; init; }
 
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public void Encode(IBufferWriter<byte> output)
+    internal void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
         writer.UInt64(Version);
@@ -64,8 +61,7 @@ public sealed record ChangeReply
     }
 
     /// <exception cref="WireException">Truncated or malformed.</exception>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public static ChangeReply Decode(ReadOnlySpan<byte> body)
+    internal static ChangeReply Decode(ReadOnlySpan<byte> body)
     {
         var reader = WireReader.OpenAtEnd(body);
         return new ChangeReply

@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
@@ -21,8 +20,7 @@ namespace KvStore.Protocol.Messages;
 /// node: string name, string address, string zone, u32 weight, u64 incarnation, and u64 invitation unless it is 0
 /// </code>
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public closed record ChangeRequest
+internal closed record ChangeRequest
 {
     private const byte ChangeSecretsKind = 14;
     private const byte RegroupsFlag = 1;
@@ -132,8 +130,7 @@ public closed record ChangeRequest
         public bool Regroups { get; init; }
     }
 
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public void Encode(IBufferWriter<byte> output)
+    internal void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
         writer.UInt8(this switch
@@ -243,12 +240,10 @@ public closed record ChangeRequest
 
     /// <summary>Whether the request changes the secrets. A node makes that request itself, and accepts it from no client.</summary>
     /// <param name="body">The encoded request.</param>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public static bool IsForMembers(ReadOnlySpan<byte> body) => body is [ChangeSecretsKind, ..];
+    internal static bool IsForMembers(ReadOnlySpan<byte> body) => body is [ChangeSecretsKind, ..];
 
     /// <exception cref="WireException">Truncated or malformed, or a change that this release does not know.</exception>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public static ChangeRequest Decode(ReadOnlySpan<byte> body)
+    internal static ChangeRequest Decode(ReadOnlySpan<byte> body)
     {
         var reader = new WireReader(body);
         var kind = reader.ReadUInt8();
@@ -344,8 +339,7 @@ public closed record ChangeRequest
 /// <param name="Name">Unique in the cluster.</param>
 /// <param name="Address">"host:port", at which members and clients reach it.</param>
 /// <param name="Incarnation">A random number, drawn with its data directory.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record NewMember(string Name, string Address, ulong Incarnation)
+internal sealed record NewMember(string Name, string Address, ulong Incarnation)
 {
     public string Zone { get; init; } = "";
 

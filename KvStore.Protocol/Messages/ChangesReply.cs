@@ -1,12 +1,10 @@
 using System.Buffers;
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
 
 /// <summary>What a log entry did to a key.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum ChangeKind : byte
+internal enum ChangeKind : byte
 {
     Put = 1,
     Delete = 2,
@@ -16,16 +14,14 @@ public enum ChangeKind : byte
 }
 
 /// <summary>One change, or one record of a listing, which counts as a put. A deletion has no value.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct KeyChange(ChangeKind Kind, ScanRecord Record)
+internal readonly record struct KeyChange(ChangeKind Kind, ScanRecord Record)
 {
     /// <summary>Its size in a reply.</summary>
     public int Bytes => 1 + ScanReply.SizeOf(Record.Key.Length + Record.Value.Length, Record.Lease);
 }
 
 /// <summary>The news of one partition.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record PartitionChanges
+internal sealed record PartitionChanges
 {
     /// <summary>The position after these changes.</summary>
     public required FeedPosition Position { get; init; }
@@ -54,8 +50,7 @@ public sealed record PartitionChanges
 /// u128 cluster id
 /// </code>
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record ChangesReply
+internal sealed record ChangesReply
 {
     /// <summary>The node that answered.</summary>
     public required ushort Node { get; init; }
@@ -68,7 +63,6 @@ public sealed record ChangesReply
 
     public IReadOnlyList<PartitionChanges> Partitions { get; init; } = [];
 
-    /// <summary>0 from a node of release 0.2.</summary>
     internal UInt128 ClusterId { get; init; }
 
     public void Encode(IBufferWriter<byte> output)

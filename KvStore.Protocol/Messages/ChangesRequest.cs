@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
@@ -8,8 +7,7 @@ namespace KvStore.Protocol.Messages;
 /// <param name="Feed">The feed that gave the index. 0 = none. An index means nothing in another feed.</param>
 /// <param name="Index">The watcher has all changes up to this log index.</param>
 /// <param name="NextKey">Where its listing continues. Empty if the listing is complete.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct FeedPosition(ushort Partition, ulong Feed = 0, ulong Index = 0, byte[]? NextKey = null)
+internal readonly record struct FeedPosition(ushort Partition, ulong Feed = 0, ulong Index = 0, byte[]? NextKey = null)
 {
     public bool IsListing => NextKey is { Length: > 0 };
 
@@ -32,8 +30,7 @@ public readonly record struct FeedPosition(ushort Partition, ulong Feed = 0, ulo
 /// list of positions, each: u16 partition, u64 feed, u64 index, u16 n + n bytes next key
 /// </code>
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record ChangesRequest
+internal sealed record ChangesRequest
 {
     /// <summary>The bits of <see cref="Watcher"/> that are the <see cref="Place"/>.</summary>
     internal const ulong PlaceMask = (1UL << 48) - 1;

@@ -1,10 +1,8 @@
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
 
 /// <summary>What an operation does.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public enum OperationKind : byte
 {
     Join = 1,
@@ -22,7 +20,6 @@ public enum OperationKind : byte
 }
 
 /// <summary>How an operation ended.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public enum OperationResult : byte
 {
     /// <summary>It has not ended.</summary>
@@ -41,7 +38,6 @@ public enum OperationResult : byte
 /// only while a change of zones or teams is open: that list, even if it is empty, and <see cref="Arrangement"/>
 /// </code>
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record ClusterOperation
 {
     /// <summary>The version of the topology that began it.</summary>
@@ -113,8 +109,7 @@ public sealed record ClusterOperation
         return now;
     }
 
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public void Encode(ref WireWriter writer)
+    internal void Encode(ref WireWriter writer)
     {
         writer.UInt64(Id);
         writer.UInt8((byte)Kind);
@@ -133,8 +128,7 @@ public sealed record ClusterOperation
     }
 
     /// <exception cref="WireException">Truncated.</exception>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public static ClusterOperation Decode(ref WireReader reader) => new()
+    internal static ClusterOperation Decode(ref WireReader reader) => new()
     {
         Id = reader.ReadUInt64(),
         Kind = (OperationKind)reader.ReadUInt8(),
@@ -153,7 +147,6 @@ public sealed record ClusterOperation
 }
 
 /// <summary>The weight of a member.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct NodeWeight(ushort Node, uint Weight)
 {
     internal void Encode(ref WireWriter writer)

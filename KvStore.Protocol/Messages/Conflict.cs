@@ -1,12 +1,10 @@
 using System.Buffers;
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
 
 /// <summary>Why a merged fast write lost. Such a write was detached, or was truncated from a primary's log.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum ConflictReason : byte
+internal enum ConflictReason : byte
 {
     /// <summary>The write did not lose.</summary>
     None = 0,
@@ -29,8 +27,7 @@ public enum ConflictReason : byte
 /// On the wire and in the journal: u8 reason, u8 1 = a deletion, u64 ticks and u16 node of the loser, u64 its expiry in ms since the Unix epoch (0 =
 /// never), the winner's revision (none if the key is absent), key (u16 length), value (u32 length).
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record Conflict
+internal sealed record Conflict
 {
     public required ConflictReason Reason { get; init; }
 
@@ -54,8 +51,7 @@ public sealed record Conflict
     /// <summary>Whether the key is as the winner left it.</summary>
     public bool IsWinner(in ReadResult now) => now.Revision == Winner || (Winner.IsNone && !now.Found);
 
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public void Encode(IBufferWriter<byte> output)
+    internal void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
         Write(ref writer);
@@ -63,8 +59,7 @@ public sealed record Conflict
     }
 
     /// <exception cref="WireException">Truncated.</exception>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public static Conflict Decode(ReadOnlySpan<byte> bytes)
+    internal static Conflict Decode(ReadOnlySpan<byte> bytes)
     {
         var reader = WireReader.OpenAtEnd(bytes);
         return Read(ref reader);

@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.ComponentModel;
 using System.Globalization;
 using KvStore.Protocol.Wire;
 
@@ -11,8 +10,7 @@ namespace KvStore.Protocol.Messages;
 /// </summary>
 /// <param name="Index">The index of the log entry that found the conflict.</param>
 /// <param name="Operation">The operation of this entry, from 0.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct ConflictId(ushort Partition, ulong Index, ushort Operation)
+internal readonly record struct ConflictId(ushort Partition, ulong Index, ushort Operation)
 {
     /// <summary>The first position after this one.</summary>
     public ConflictId Next => Operation < ushort.MaxValue ? this with { Operation = (ushort)(Operation + 1) } : new ConflictId(Partition, Index + 1, 0);
@@ -32,8 +30,7 @@ public readonly record struct ConflictId(ushort Partition, ulong Index, ushort O
         return true;
     }
 
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public void Encode(IBufferWriter<byte> output)
+    internal void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
         Write(ref writer);
@@ -41,8 +38,7 @@ public readonly record struct ConflictId(ushort Partition, ulong Index, ushort O
     }
 
     /// <exception cref="WireException">Truncated or malformed.</exception>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public static ConflictId Decode(ReadOnlySpan<byte> body)
+    internal static ConflictId Decode(ReadOnlySpan<byte> body)
     {
         var reader = new WireReader(body);
         var id = Read(ref reader);

@@ -1,25 +1,21 @@
 using System.Buffers;
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
 
 /// <summary>A conflict with its position in the journal.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record KeptConflict(ConflictId Id, Conflict Conflict);
+internal sealed record KeptConflict(ConflictId Id, Conflict Conflict);
 
 /// <summary>
 /// Some conflicts of a partition, the oldest first.
 /// <code>u8 flags (1 more), list, each: <see cref="ConflictId"/>, <see cref="Conflict"/></code>
 /// </summary>
 /// <param name="More">Whether more conflicts follow.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record ConflictsReply(bool More, IReadOnlyList<KeptConflict> Conflicts)
+internal sealed record ConflictsReply(bool More, IReadOnlyList<KeptConflict> Conflicts)
 {
     public const int MostConflicts = 1_000;
 
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public void Encode(IBufferWriter<byte> output)
+    internal void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
         writer.Bool(More);
@@ -32,8 +28,7 @@ public sealed record ConflictsReply(bool More, IReadOnlyList<KeptConflict> Confl
     }
 
     /// <exception cref="WireException">Truncated or malformed.</exception>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public static ConflictsReply Decode(ReadOnlySpan<byte> body)
+    internal static ConflictsReply Decode(ReadOnlySpan<byte> body)
     {
         var reader = WireReader.OpenAtEnd(body);
         return new ConflictsReply(

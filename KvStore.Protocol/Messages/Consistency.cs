@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
@@ -51,8 +50,7 @@ public enum Outcome : byte
 }
 
 /// <summary>The display names of these values, and the checks of received ones.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class ConsistencyNames
+internal static class ConsistencyNames
 {
     public static string Name(this WriteMode mode) => mode == WriteMode.Strong ? "strong" : "fast";
 

@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
@@ -11,11 +10,9 @@ namespace KvStore.Protocol.Messages;
 /// </code>
 /// </summary>
 /// <param name="IsUndo">Ends the drain, so that the node may lead again.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct DrainRequest(bool IsUndo)
+internal readonly record struct DrainRequest(bool IsUndo)
 {
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public void Encode(IBufferWriter<byte> output)
+    internal void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
         writer.Bool(IsUndo);
@@ -23,8 +20,7 @@ public readonly record struct DrainRequest(bool IsUndo)
     }
 
     /// <exception cref="WireException">Truncated or malformed.</exception>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public static DrainRequest Decode(ReadOnlySpan<byte> body)
+    internal static DrainRequest Decode(ReadOnlySpan<byte> body)
     {
         var reader = new WireReader(body);
         var request = new DrainRequest(reader.ReadBool());
@@ -36,11 +32,9 @@ public readonly record struct DrainRequest(bool IsUndo)
 /// <summary>What is left to drain from the node.</summary>
 /// <param name="Led">u32: the partitions that it leads.</param>
 /// <param name="AtRiskWrites">u64: the fast writes that it has acknowledged, and that no majority has, as far as it knows. Only its disk may have them.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct DrainReply(uint Led, ulong AtRiskWrites)
+internal readonly record struct DrainReply(uint Led, ulong AtRiskWrites)
 {
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public void Encode(IBufferWriter<byte> output)
+    internal void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
         writer.UInt32(Led);
@@ -49,8 +43,7 @@ public readonly record struct DrainReply(uint Led, ulong AtRiskWrites)
     }
 
     /// <exception cref="WireException">Truncated.</exception>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public static DrainReply Decode(ReadOnlySpan<byte> body)
+    internal static DrainReply Decode(ReadOnlySpan<byte> body)
     {
         var reader = WireReader.OpenAtEnd(body);
         return new DrainReply(reader.ReadUInt32(), reader.ReadUInt64());

@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
@@ -7,7 +6,6 @@ namespace KvStore.Protocol.Messages;
 /// <summary>
 /// A replica that was needed and did not take part. The reason is one lower-case word: <c>down</c>, <c>no_answer</c>, <c>disk_full</c>, <c>fenced</c> ...
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct MissingNode(ushort Node, string Reason)
 {
     private const int Most = 1000;
@@ -32,8 +30,7 @@ public readonly record struct MissingNode(ushort Node, string Reason)
 /// list of missing nodes, each: u16 node, string reason
 /// </code>
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record ErrorReply
+internal sealed record ErrorReply
 {
     /// <summary>The advice for a write that would break a held lock.</summary>
     internal const string HeldLockAdvice = "'kvctl lock KEY --evict' ends it safely, when its holder stops or its TTL "

@@ -3,7 +3,7 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
 
-/// <summary>The operations of an import from etcd. They need <see cref="FeatureLevel.EtcdImports"/>.</summary>
+/// <summary>The operations of an import from etcd.</summary>
 internal static class EtcdImportOperations
 {
     /// <summary>A put whose value begins with an <see cref="EtcdOrigin"/>: u64 create revision, u64 version.</summary>

@@ -1,11 +1,9 @@
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
 
 /// <summary>The role of a replica in its group.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum ReplicaRole : byte
+internal enum ReplicaRole : byte
 {
     Unknown = 0,
     Primary = 1,
@@ -22,8 +20,7 @@ public enum ReplicaRole : byte
 /// string name, string zone, string what is wrong with it
 /// </code>
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record ExplainReplica
+internal sealed record ExplainReplica
 {
     public required ushort Node { get; init; }
 

@@ -1,12 +1,10 @@
 using System.Buffers;
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
 
 /// <summary>Whether an operation on the key would succeed now, and why.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct ExplainVerdict(bool Possible, string Why);
+internal readonly record struct ExplainVerdict(bool Possible, string Why);
 
 /// <summary>
 /// Where a key lives and what its replicas know.
@@ -15,8 +13,7 @@ public readonly record struct ExplainVerdict(bool Possible, string Why);
 /// four verdicts (local read, quorum read, strong write, fast write), each: u8 possible, string why
 /// </code>
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record ExplainReply
+internal sealed record ExplainReply
 {
     /// <summary>XXH3-64 of the key's hash tag.</summary>
     public required ulong Hash { get; init; }
@@ -40,11 +37,9 @@ public sealed record ExplainReply
 
     public ExplainVerdict StrongWrite { get; init; } = new(false, "");
 
-    /// <summary>An older node does not send it: then <see cref="ExplainVerdict.Why"/> is empty.</summary>
     public ExplainVerdict FastWrite { get; init; } = new(false, "");
 
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public void Encode(IBufferWriter<byte> output)
+    internal void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
         writer.UInt64(Hash);
@@ -61,8 +56,7 @@ public sealed record ExplainReply
     }
 
     /// <exception cref="WireException">Truncated or malformed.</exception>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public static ExplainReply Decode(ReadOnlySpan<byte> body)
+    internal static ExplainReply Decode(ReadOnlySpan<byte> body)
     {
         var reader = WireReader.OpenAtEnd(body);
         return new ExplainReply

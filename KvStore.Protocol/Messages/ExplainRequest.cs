@@ -1,15 +1,12 @@
 using System.Buffers;
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
 
 /// <summary>Asks where a key lives, and what every replica knows about it: u16 n + n bytes key.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record ExplainRequest(ReadOnlyMemory<byte> Key)
+internal sealed record ExplainRequest(ReadOnlyMemory<byte> Key)
 {
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public void Encode(IBufferWriter<byte> output)
+    internal void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
         writer.Bytes16(Key.Span);
@@ -17,8 +14,7 @@ public sealed record ExplainRequest(ReadOnlyMemory<byte> Key)
     }
 
     /// <exception cref="WireException">Truncated or malformed.</exception>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public static ExplainRequest Decode(ReadOnlySpan<byte> body)
+    internal static ExplainRequest Decode(ReadOnlySpan<byte> body)
     {
         var reader = new WireReader(body);
         var request = new ExplainRequest(reader.ReadBytes16().ToArray());

@@ -1,12 +1,11 @@
 using System.Buffers;
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
 
 /// <summary>
 /// Some records of a partition, in key order.
-/// <code>u16 node, u64 export, u8 flags (1 more), u64 term, u64 index, u32 n + n bytes records (<see cref="Snapshots.SnapshotRecord"/>)</code>
+/// <code>u16 node, u64 export, u8 flags (1 more), u64 term, u64 index, u32 n + n bytes records (<see cref="SnapshotRecord"/>)</code>
 /// </summary>
 /// <param name="Node">The node that serves the export.</param>
 /// <param name="Copy">The id of the export on that node.</param>
@@ -14,11 +13,9 @@ namespace KvStore.Protocol.Messages;
 /// <param name="Term">The term of the last entry that the export reflects.</param>
 /// <param name="Index">The index of that entry.</param>
 /// <param name="Records">The user records that are neither deleted nor expired.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record ExportReply(ushort Node, ulong Copy, bool More, ulong Term, ulong Index, ReadOnlyMemory<byte> Records)
+internal sealed record ExportReply(ushort Node, ulong Copy, bool More, ulong Term, ulong Index, ReadOnlyMemory<byte> Records)
 {
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public void Encode(IBufferWriter<byte> output)
+    internal void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
         writer.UInt16(Node);
@@ -32,8 +29,7 @@ public sealed record ExportReply(ushort Node, ulong Copy, bool More, ulong Term,
 
     /// <summary>Copies the records.</summary>
     /// <exception cref="WireException">Truncated or malformed.</exception>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public static ExportReply Decode(ReadOnlySpan<byte> body)
+    internal static ExportReply Decode(ReadOnlySpan<byte> body)
     {
         var reader = WireReader.OpenAtEnd(body);
         return new ExportReply(

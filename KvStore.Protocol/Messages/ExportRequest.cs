@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
@@ -11,11 +10,9 @@ namespace KvStore.Protocol.Messages;
 /// <param name="Node">The node that serves the export. 0 begins one.</param>
 /// <param name="Copy">The id of the export on that node. 0 begins one.</param>
 /// <param name="Number">The number of the part, from 0. A part cannot be requested twice.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct ExportRequest(ushort Partition, ushort Node = 0, ulong Copy = 0, uint Number = 0)
+internal readonly record struct ExportRequest(ushort Partition, ushort Node = 0, ulong Copy = 0, uint Number = 0)
 {
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public void Encode(System.Buffers.IBufferWriter<byte> output)
+    internal void Encode(System.Buffers.IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
         writer.UInt16(Partition);
@@ -26,8 +23,7 @@ public readonly record struct ExportRequest(ushort Partition, ushort Node = 0, u
     }
 
     /// <exception cref="WireException">Truncated or malformed.</exception>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public static ExportRequest Decode(ReadOnlySpan<byte> body)
+    internal static ExportRequest Decode(ReadOnlySpan<byte> body)
     {
         var reader = new WireReader(body);
         var request = new ExportRequest(reader.ReadUInt16(), reader.ReadUInt16(), reader.ReadUInt64(), reader.ReadUInt32());
@@ -36,8 +32,7 @@ public readonly record struct ExportRequest(ushort Partition, ushort Node = 0, u
     }
 
     /// <summary>Checks that the request begins an export, or names one. Null if nothing is wrong.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public RequestFault? Check() => (Node == 0) != (Copy == 0) || (Copy == 0 && Number != 0)
+    internal RequestFault? Check() => (Node == 0) != (Copy == 0) || (Copy == 0 && Number != 0)
         ? RequestFault.Invalid("an export request names the node, the export and the next part, or none of them")
         : null;
 }

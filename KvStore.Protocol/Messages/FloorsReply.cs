@@ -1,12 +1,10 @@
 using System.Buffers;
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
 
 /// <summary>What holds back the GC horizon, so that tombstones and expired records cannot be dropped yet.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum FloorObstacle : byte
+internal enum FloorObstacle : byte
 {
     /// <summary>Nothing holds it back: the records are dropped soon, or there are none.</summary>
     None = 0,
@@ -28,21 +26,18 @@ public enum FloorObstacle : byte
 /// <param name="Node">The node that holds it back, or 0.</param>
 /// <param name="AwayMs">For how long the node has been down.</param>
 /// <param name="LeftMs">The time until the horizon stops waiting for the node, unless it returns.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct HeldFloor(ushort Partition, FloorObstacle Obstacle, ushort Node, ulong AwayMs, ulong LeftMs);
+internal readonly record struct HeldFloor(ushort Partition, FloorObstacle Obstacle, ushort Node, ulong AwayMs, ulong LeftMs);
 
 /// <summary>
 /// The GC horizons ("floors") of the partitions that a node leads. The request has no body. There is at least one element for each partition, each:
 /// u16 partition, u8 <see cref="FloorObstacle"/>, u16 node, u64 away ms, u64 left ms.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record FloorsReply(IReadOnlyList<HeldFloor> Floors)
+internal sealed record FloorsReply(IReadOnlyList<HeldFloor> Floors)
 {
     /// <summary>The maximum number of reasons that are reported for one partition.</summary>
     public const int MostObstacles = 2 * Limits.Replicas;
 
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public void Encode(IBufferWriter<byte> output)
+    internal void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
         writer.List(Floors, static (ref WireWriter element, HeldFloor gcHorizon) =>
@@ -57,8 +52,7 @@ public sealed record FloorsReply(IReadOnlyList<HeldFloor> Floors)
     }
 
     /// <exception cref="WireException">Truncated.</exception>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public static FloorsReply Decode(ReadOnlySpan<byte> body)
+    internal static FloorsReply Decode(ReadOnlySpan<byte> body)
     {
         var reader = WireReader.OpenAtEnd(body);
         return new FloorsReply(reader.ReadList(

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
@@ -9,11 +8,9 @@ namespace KvStore.Protocol.Messages;
 /// <param name="Node">Its id, which no other node gets.</param>
 /// <param name="Name">Its name, which another node may have now.</param>
 /// <param name="SinceMs">The time of its last heartbeat, in cluster time: milliseconds since the Unix epoch.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record FormerMember(ushort Node, string Name, ulong SinceMs)
 {
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public void Encode(ref WireWriter writer)
+    internal void Encode(ref WireWriter writer)
     {
         writer.UInt16(Node);
         writer.String(Name);
@@ -21,6 +18,5 @@ public sealed record FormerMember(ushort Node, string Name, ulong SinceMs)
     }
 
     /// <exception cref="WireException">Truncated.</exception>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public static FormerMember Decode(ref WireReader reader) => new(reader.ReadUInt16(), reader.ReadString(), reader.ReadUInt64());
+    internal static FormerMember Decode(ref WireReader reader) => new(reader.ReadUInt16(), reader.ReadString(), reader.ReadUInt64());
 }

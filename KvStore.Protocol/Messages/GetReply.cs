@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
@@ -16,8 +15,7 @@ namespace KvStore.Protocol.Messages;
 /// When the values together pass <see cref="Limits.ReplyBytes"/>, the keys that no longer fit are answered <c>too_large</c>. Those for which the
 /// node has no memory now are answered <c>overloaded</c>.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class GetReply
+internal static class GetReply
 {
     /// <summary>The size of an answer without its value.</summary>
     private const int FixedSize = 2 + 1 + 1 + 2 + 2 + WireRevision.Size + 8 + 8 + 4;

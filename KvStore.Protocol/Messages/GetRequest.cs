@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
@@ -8,8 +7,7 @@ namespace KvStore.Protocol.Messages;
 /// <param name="AtLeast">
 /// The answering replica must have reached this revision of the key's partition. <see cref="WireRevision.None"/> accepts any state.
 /// </param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct GetKey(ReadOnlyMemory<byte> Key, WireRevision AtLeast = default);
+internal readonly record struct GetKey(ReadOnlyMemory<byte> Key, WireRevision AtLeast = default);
 
 /// <summary>
 /// The body of a get.
@@ -18,8 +16,7 @@ public readonly record struct GetKey(ReadOnlyMemory<byte> Key, WireRevision AtLe
 /// each: u16 key length, u8 flags (1 a revision follows), [revision at least], key
 /// </code>
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class GetRequest
+internal static class GetRequest
 {
     internal const int KeyMinSize = 3;
     internal const byte SizesOnlyFlag = 1;

@@ -1,11 +1,9 @@
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
 
 /// <summary>One key of a get, as the frame has it.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly ref struct GetKeyView
+internal readonly ref struct GetKeyView
 {
     public required ReadOnlySpan<byte> Key { get; init; }
 
@@ -14,8 +12,7 @@ public readonly ref struct GetKeyView
 }
 
 /// <summary>A get request that is read in place, and valid as long as the body. The layout is at <see cref="GetRequest"/>.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly ref partial struct GetRequestView
+internal readonly ref partial struct GetRequestView
 {
     private readonly ReadOnlySpan<byte> _keys;
 
@@ -34,7 +31,7 @@ public readonly ref partial struct GetRequestView
     public ReadConsistency Consistency { get; }
 
     /// <summary>
-    /// The answers have <see cref="ReadResult.OmittedBytes"/> instead of values. Nodes below <see cref="FeatureLevel.Coordination"/> refuse such a get.
+    /// The answers have <see cref="ReadResult.OmittedBytes"/> instead of values.
     /// </summary>
     public bool SizesOnly { get; }
 

@@ -1,12 +1,10 @@
 using System.Buffers;
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
 
 /// <summary>The kind of caller that opens a connection.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum ConnectionRole : byte
+internal enum ConnectionRole : byte
 {
     Client = 1,
     Peer = 2,
@@ -20,8 +18,7 @@ public enum ConnectionRole : byte
 /// string user, u8 1 = manual changes, and only then string message, optional u16 node of the local socket
 /// </code>
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record Hello
+internal sealed record Hello
 {
     /// <summary>The <see cref="Name"/> of the one client that may use the data until a restore has finished.</summary>
     internal const string RestoreName = "kvctl snapshot restore";

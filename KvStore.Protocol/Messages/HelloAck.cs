@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
@@ -12,8 +11,7 @@ namespace KvStore.Protocol.Messages;
 /// string build version, u16 n + n bytes auth nonce, u16 n + n bytes auth proof, u64 recovered LSN, u64 time, u8 feature level
 /// </code>
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record HelloAck
+internal sealed record HelloAck
 {
     /// <summary>The version that both sides speak from now on.</summary>
     public byte Version { get; init; } = ProtocolVersion.Max;

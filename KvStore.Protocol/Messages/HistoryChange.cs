@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
@@ -12,8 +11,7 @@ namespace KvStore.Protocol.Messages;
 /// <param name="ModRevision">The etcd revision of the write.</param>
 /// <param name="Version">The number of writes since the key was created. 0 for a deletion.</param>
 /// <param name="Value">Null for a deletion, and for a previous value that was too large to keep.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record HistoryRecord(WireRevision Revision, long CreateRevision, long ModRevision, long Version, ulong Lease, byte[]? Value)
+internal sealed record HistoryRecord(WireRevision Revision, long CreateRevision, long ModRevision, long Version, ulong Lease, byte[]? Value)
 {
     internal const int FixedBytes = WireRevision.Size + (4 * sizeof(ulong)) + 1 + sizeof(uint);
 
@@ -46,8 +44,7 @@ public sealed record HistoryRecord(WireRevision Revision, long CreateRevision, l
 /// <code>bytes16 key, u8 flags (1 a previous record follows, 2 deleted by the end of its lease), record, previous record</code>
 /// </summary>
 /// <param name="Previous">Null if the key did not exist.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record HistoryChange(byte[] Key, HistoryRecord Record, HistoryRecord? Previous, bool ByLease = false)
+internal sealed record HistoryChange(byte[] Key, HistoryRecord Record, HistoryRecord? Previous, bool ByLease = false)
 {
     /// <summary>An upper bound on its encoded size.</summary>
     public int Size => sizeof(ushort) + Key.Length + 1 + (2 * HistoryRecord.FixedBytes) + (Record.Value?.Length ?? 0) + (Previous?.Value?.Length ?? 0);

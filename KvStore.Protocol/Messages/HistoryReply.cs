@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
@@ -11,8 +10,7 @@ namespace KvStore.Protocol.Messages;
 /// <param name="Current">The newest revision. It includes every strong write that was acknowledged before the request.</param>
 /// <param name="Compacted">The revision of the last Compact call, or 0. A new watch must not begin below it.</param>
 /// <param name="Term">The Raft term of the primary.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record HistoryReply(long Current, long Compacted, ulong Term)
+internal sealed record HistoryReply(long Current, long Compacted, ulong Term)
 {
     /// <summary>The first revision that the reply does not cover. For a record at a revision, it is the one after that revision.</summary>
     public required long Next { get; init; }

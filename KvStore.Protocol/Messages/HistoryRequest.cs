@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
@@ -12,8 +11,7 @@ namespace KvStore.Protocol.Messages;
 /// </code>
 /// </summary>
 /// <param name="Revision">An etcd revision. 0 asks only for the current one.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record HistoryRequest(KeyRange Keys, long Revision)
+internal sealed record HistoryRequest(KeyRange Keys, long Revision)
 {
     /// <summary>Whether it asks for the record of the first key at the revision. The reply has that as its only change, or none.</summary>
     public bool IsAt { get; init; }
@@ -26,7 +24,7 @@ public sealed record HistoryRequest(KeyRange Keys, long Revision)
 
     /// <summary>
     /// The first part of the revision that is wanted. If the reply ends at the same revision, more parts follow. Null asks for
-    /// whole revisions. It needs <see cref="FeatureLevel.Retention"/>.
+    /// whole revisions.
     /// </summary>
     internal ushort? Part { get; init; }
 

@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
@@ -11,8 +10,7 @@ namespace KvStore.Protocol.Messages;
 /// list of the operation (none or one)
 /// </code>
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed partial record InitReply
+internal sealed partial record InitReply
 {
     /// <summary>Whether the node is a member. <see cref="Nodes"/> are then those of the cluster.</summary>
     public bool IsMember { get; init; }
@@ -32,8 +30,7 @@ public sealed partial record InitReply
     /// <summary>The operation that moves a later member's share of the data to it. It may have ended. Null for an initial member.</summary>
     public ClusterOperation? Operation { get; init; }
 
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public void Encode(IBufferWriter<byte> output)
+    internal void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
         writer.Bool(IsMember);
@@ -51,8 +48,7 @@ public sealed partial record InitReply
     }
 
     /// <exception cref="WireException">Truncated or malformed.</exception>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public static InitReply Decode(ReadOnlySpan<byte> body)
+    internal static InitReply Decode(ReadOnlySpan<byte> body)
     {
         var reader = WireReader.OpenAtEnd(body);
         return new InitReply
@@ -68,5 +64,4 @@ public sealed partial record InitReply
 }
 
 /// <summary>A node with its id in the cluster.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct InitMember(ushort Node, string Name, string Address);
+internal readonly record struct InitMember(ushort Node, string Name, string Address);

@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
@@ -11,8 +10,7 @@ namespace KvStore.Protocol.Messages;
 /// u16 size, u32 partitions, string address, u8 flags (1 secured)
 /// </code>
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed partial record InitRequest
+internal sealed partial record InitRequest
 {
     /// <summary>The cluster forms when so many nodes have joined. 0 means three.</summary>
     public ushort Size { get; init; }
@@ -26,8 +24,7 @@ public sealed partial record InitRequest
     /// <summary>Whether to require TLS and tokens even if only this host can reach the nodes. If other hosts can, they are always required.</summary>
     public bool IsSecured { get; init; }
 
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public void Encode(IBufferWriter<byte> output)
+    internal void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
         writer.UInt16(Size);
@@ -38,8 +35,7 @@ public sealed partial record InitRequest
     }
 
     /// <exception cref="WireException">Truncated or malformed.</exception>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public static InitRequest Decode(ReadOnlySpan<byte> body)
+    internal static InitRequest Decode(ReadOnlySpan<byte> body)
     {
         var reader = new WireReader(body);
         var request = new InitRequest

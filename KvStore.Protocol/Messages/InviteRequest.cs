@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
@@ -10,14 +9,12 @@ namespace KvStore.Protocol.Messages;
 /// string replaced
 /// </code>
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record InviteRequest
+internal sealed record InviteRequest
 {
     /// <summary>The name of the member that the new node replaces. Empty = it is an additional node.</summary>
     public string Replaced { get; init; } = "";
 
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public void Encode(IBufferWriter<byte> output)
+    internal void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
         writer.String(Replaced);
@@ -25,8 +22,7 @@ public sealed record InviteRequest
     }
 
     /// <exception cref="WireException">Truncated or malformed.</exception>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public static InviteRequest Decode(ReadOnlySpan<byte> body)
+    internal static InviteRequest Decode(ReadOnlySpan<byte> body)
     {
         var reader = new WireReader(body);
         var request = new InviteRequest { Replaced = reader.ReadString() };

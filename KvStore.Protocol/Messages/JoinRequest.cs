@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
@@ -10,8 +9,7 @@ namespace KvStore.Protocol.Messages;
 /// string invitation, string address
 /// </code>
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record JoinRequest
+internal sealed record JoinRequest
 {
     /// <summary>Every invitation begins with this.</summary>
     public const string InvitationScheme = "kvd-join:";
@@ -22,8 +20,7 @@ public sealed record JoinRequest
     /// <inheritdoc cref="InitRequest.Address"/>
     public string Address { get; init; } = "";
 
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public void Encode(IBufferWriter<byte> output)
+    internal void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
         writer.String(Invitation);
@@ -32,8 +29,7 @@ public sealed record JoinRequest
     }
 
     /// <exception cref="WireException">Truncated or malformed.</exception>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public static JoinRequest Decode(ReadOnlySpan<byte> body)
+    internal static JoinRequest Decode(ReadOnlySpan<byte> body)
     {
         var reader = new WireReader(body);
         var request = new JoinRequest { Invitation = reader.ReadString(), Address = reader.ReadString() };

@@ -111,12 +111,12 @@ internal sealed record KeyHistoryReply(HistoryPolicies Policies, ulong Bytes, Re
 {
     public const int MaxKeys = 5_000;
 
-    /// <summary>What the cluster's clock shows. Unlike the log time, it can go back. 0 from release 0.3.</summary>
+    /// <summary>What the cluster's clock shows. Unlike the log time, it can go back.</summary>
     public long ClockMs { get; init; }
 
     /// <summary>
     /// How much the histories can still grow. With <see cref="HistoryScope.Policies"/>, it is how much the
-    /// policy of the prefix may keep on the whole node. Release 0.3 sends none.
+    /// policy of the prefix may keep on the whole node.
     /// </summary>
     public HistoryRoom Room { get; init; }
 

@@ -109,7 +109,7 @@ public enum KvError : ushort
 }
 
 [EditorBrowsable(EditorBrowsableState.Never)]
-public static class KvErrorNames
+internal static class KvErrorNames
 {
     /// <summary>Whether the same request may succeed later, unchanged. The flag in a node's reply takes precedence.</summary>
     public static bool IsRetryable(this KvError error) =>

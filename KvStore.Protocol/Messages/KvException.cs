@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Protocol.Client;
@@ -16,8 +15,7 @@ public sealed class KvException : Exception
 
     /// <summary>Wraps a server's error reply.</summary>
     /// <param name="outcome">The outcome of the whole request. One attempt with an unknown outcome makes it unknown, whatever the last reply says.</param>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public KvException(ErrorReply reply, Outcome outcome)
+    internal KvException(ErrorReply reply, Outcome outcome)
         : this(reply.Code, reply.Message, outcome)
     {
         Retryable = reply.Retryable;

@@ -1,12 +1,10 @@
 using System.Buffers;
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
 
 /// <summary>A lease, as the primary of its partition knows it.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record LeaseInfo
+internal sealed record LeaseInfo
 {
     /// <summary>The length at which <see cref="Value"/> is truncated.</summary>
     public const int ValueBytes = 1024;
@@ -42,13 +40,11 @@ public sealed record LeaseInfo
 /// bytes16 value, string token, u8 1 = a lock</code>
 /// </summary>
 /// <param name="Next">The id at which the next page begins. 0 = this is the last page.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record LeasesReply(ulong Next, IReadOnlyList<LeaseInfo> Leases)
+internal sealed record LeasesReply(ulong Next, IReadOnlyList<LeaseInfo> Leases)
 {
     public const int MostLeases = 1_000;
 
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public void Encode(IBufferWriter<byte> output)
+    internal void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
         writer.UInt64(Next);
@@ -68,8 +64,7 @@ public sealed record LeasesReply(ulong Next, IReadOnlyList<LeaseInfo> Leases)
     }
 
     /// <exception cref="WireException">Truncated or malformed.</exception>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public static LeasesReply Decode(ReadOnlySpan<byte> body)
+    internal static LeasesReply Decode(ReadOnlySpan<byte> body)
     {
         var reader = WireReader.OpenAtEnd(body);
         return new LeasesReply(reader.ReadUInt64(), reader.ReadList(ReadLease, MostLeases));

@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
@@ -10,11 +9,9 @@ namespace KvStore.Protocol.Messages;
 /// </summary>
 /// <param name="Prefix">Only leases whose name begins with it are listed.</param>
 /// <param name="From">0, or <see cref="LeasesReply.Next"/> of the page before.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record LeasesRequest(ushort Partition, ReadOnlyMemory<byte> Prefix = default, ulong From = 0)
+internal sealed record LeasesRequest(ushort Partition, ReadOnlyMemory<byte> Prefix = default, ulong From = 0)
 {
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public void Encode(IBufferWriter<byte> output)
+    internal void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
         writer.UInt16(Partition);
@@ -24,8 +21,7 @@ public sealed record LeasesRequest(ushort Partition, ReadOnlyMemory<byte> Prefix
     }
 
     /// <exception cref="WireException">Truncated or malformed.</exception>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public static LeasesRequest Decode(ReadOnlySpan<byte> body)
+    internal static LeasesRequest Decode(ReadOnlySpan<byte> body)
     {
         var reader = new WireReader(body);
         var request = new LeasesRequest(reader.ReadUInt16(), reader.ReadBytes16().ToArray(), reader.ReadUInt64());

@@ -1,11 +1,8 @@
-using System.ComponentModel;
-
 namespace KvStore.Protocol.Messages;
 
 /// <summary>
 /// Reasons why a node cannot lead as well as others could. Each node examines itself, and tells its peers. The numbers are on the wire.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
 [Flags]
 public enum NodeCondition : uint
 {

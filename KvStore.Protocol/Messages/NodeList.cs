@@ -1,10 +1,8 @@
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
 
 /// <summary>Up to four node ids by value, in the order in which they were added; 0 is not a node. On the wire: u8 count, then u16 each.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct NodeList(ulong Packed)
 {
     public const int Capacity = 4;

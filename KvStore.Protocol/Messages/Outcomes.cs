@@ -1,10 +1,7 @@
-using System.ComponentModel;
-
 namespace KvStore.Protocol.Messages;
 
 /// <summary>What is known of the effect of a request that may be sent several times, by a client or by the nodes among themselves.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class Outcomes
+internal static class Outcomes
 {
     /// <summary>Returns the outcome before the first attempt.</summary>
     public static Outcome AtFirst(bool hasEffect) => hasEffect ? Outcome.NotApplied : Outcome.None;

@@ -1,10 +1,8 @@
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
 
 /// <summary>Why the next step of a replica move is blocked.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public enum MoveObstacle : byte
 {
     /// <summary>The move is not blocked.</summary>
@@ -36,7 +34,6 @@ public enum MoveObstacle : byte
 /// u8 blocked reason, u16 node that it waits for, u64 index of the voters' entry
 /// </code>
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record PartitionMove
 {
     public required ushort Partition { get; init; }

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
@@ -10,7 +9,6 @@ namespace KvStore.Protocol.Messages;
 /// u32 ms, u32 lost acknowledged state, u32 slowness ms, u64 durable LSN
 /// </code>
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record PeerView
 {
     public required ushort Node { get; init; }

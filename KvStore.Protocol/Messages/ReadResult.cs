@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Text;
 using System.Text.Json.Serialization;
 using KvStore.Protocol.Client;
@@ -57,9 +56,8 @@ public readonly record struct ReadResult
     public ulong? StalenessMs { get; init; }
 
     /// <summary>The size of the value, if the get has asked for sizes only. 0 = <see cref="Value"/> is complete.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
     [JsonIgnore]
-    public uint OmittedBytes { get; init; }
+    internal uint OmittedBytes { get; init; }
 
     /// <summary>The message, if there is an error.</summary>
     public string ErrorMessage => Error == KvError.None ? "" : Encoding.UTF8.GetString(_bytes.Span);

@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
@@ -10,8 +9,7 @@ namespace KvStore.Protocol.Messages;
 /// u8 flags (1 plan), list of string lost
 /// </code>
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record RecoverRequest
+internal sealed record RecoverRequest
 {
     /// <summary>Whether this is a dry run, which changes nothing.</summary>
     public bool IsPlan { get; init; }
@@ -19,8 +17,7 @@ public sealed record RecoverRequest
     /// <summary>The names of members whose data is lost for good.</summary>
     public IReadOnlyList<string> Lost { get; init; } = [];
 
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public void Encode(IBufferWriter<byte> output)
+    internal void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
         writer.Bool(IsPlan);
@@ -30,8 +27,7 @@ public sealed record RecoverRequest
     }
 
     /// <exception cref="WireException">Truncated or malformed.</exception>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public static RecoverRequest Decode(ReadOnlySpan<byte> body)
+    internal static RecoverRequest Decode(ReadOnlySpan<byte> body)
     {
         var reader = new WireReader(body);
         var isPlan = reader.ReadBool();
@@ -48,8 +44,7 @@ public sealed record RecoverRequest
 /// u32 partitions of the cluster, list of recovered ones, each: u16 partition, string node, u64 ms since 1970; list of vacant slots, each: string name
 /// </code>
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record RecoverReply
+internal sealed record RecoverReply
 {
     public uint PartitionCount { get; init; }
 
@@ -59,8 +54,7 @@ public sealed record RecoverReply
     /// <summary>The names of lost members that new nodes have to replace, so that there are three again.</summary>
     public IReadOnlyList<string> Vacant { get; init; } = [];
 
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public void Encode(IBufferWriter<byte> output)
+    internal void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
         writer.UInt32(PartitionCount);
@@ -75,8 +69,7 @@ public sealed record RecoverReply
     }
 
     /// <exception cref="WireException">Truncated or malformed.</exception>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public static RecoverReply Decode(ReadOnlySpan<byte> body)
+    internal static RecoverReply Decode(ReadOnlySpan<byte> body)
     {
         var reader = WireReader.OpenAtEnd(body);
         return new RecoverReply
@@ -93,5 +86,4 @@ public sealed record RecoverReply
 /// <summary>A partition that is recovered from the replica on one node.</summary>
 /// <param name="Node">The name of that node.</param>
 /// <param name="TimeMs">When its newest entry was written. 0 = nothing is left of it.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct RecoveredPartition(ushort Partition, string Node, ulong TimeMs);
+internal readonly record struct RecoveredPartition(ushort Partition, string Node, ulong TimeMs);

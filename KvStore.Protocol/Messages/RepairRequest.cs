@@ -1,12 +1,10 @@
 using System.Buffers;
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
 
 /// <summary>The progress of the scrub of one partition, which reads and compares its replicas.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum RepairState : byte
+internal enum RepairState : byte
 {
     /// <summary>The replicas are equal, and none has corruption.</summary>
     Equal = 1,
@@ -33,11 +31,9 @@ public enum RepairState : byte
 /// u64 ms: what was compared within this time need not be compared again, u16 node: only partitions with a replica there (0 all)
 /// </code>
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct RepairRequest(ulong WithinMs, ushort Node)
+internal readonly record struct RepairRequest(ulong WithinMs, ushort Node)
 {
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public void Encode(IBufferWriter<byte> output)
+    internal void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
         writer.UInt64(WithinMs);
@@ -46,8 +42,7 @@ public readonly record struct RepairRequest(ulong WithinMs, ushort Node)
     }
 
     /// <exception cref="WireException">Truncated or malformed.</exception>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public static RepairRequest Decode(ReadOnlySpan<byte> body)
+    internal static RepairRequest Decode(ReadOnlySpan<byte> body)
     {
         var reader = new WireReader(body);
         var request = new RepairRequest(reader.ReadUInt64(), reader.ReadUInt16());
@@ -60,14 +55,12 @@ public readonly record struct RepairRequest(ulong WithinMs, ushort Node)
 /// The answer: a list of partitions that the node leads, each: u16 partition, u8 <see cref="RepairState"/>. Then a list of events on the node itself, each:
 /// u8 <see cref="RepairEventKind"/>, u16 partition, string file, u64 age in ms.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record RepairReply(IReadOnlyList<PartitionRepair> Partitions)
+internal sealed record RepairReply(IReadOnlyList<PartitionRepair> Partitions)
 {
-    /// <summary>What the answering node has found or replaced on its own disk within the requested time. Empty from a node of an older release.</summary>
+    /// <summary>What the answering node has found or replaced on its own disk within the requested time.</summary>
     public IReadOnlyList<RepairEvent> Events { get; init; } = [];
 
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public void Encode(IBufferWriter<byte> output)
+    internal void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
         writer.List(Partitions, static (ref WireWriter element, PartitionRepair partition) =>
@@ -86,8 +79,7 @@ public sealed record RepairReply(IReadOnlyList<PartitionRepair> Partitions)
     }
 
     /// <exception cref="WireException">Truncated.</exception>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public static RepairReply Decode(ReadOnlySpan<byte> body)
+    internal static RepairReply Decode(ReadOnlySpan<byte> body)
     {
         var reader = WireReader.OpenAtEnd(body);
         var partitions = reader.ReadList(
@@ -101,12 +93,10 @@ public sealed record RepairReply(IReadOnlyList<PartitionRepair> Partitions)
 }
 
 /// <summary>The progress of one partition.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct PartitionRepair(ushort Partition, RepairState State);
+internal readonly record struct PartitionRepair(ushort Partition, RepairState State);
 
 /// <summary>What a node has found or replaced on its own disk.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum RepairEventKind : byte
+internal enum RepairEventKind : byte
 {
     /// <summary>It has found corruption in a table. It rewrites the file as soon as no replica lacks a record because of it.</summary>
     CorruptFile = 1,
@@ -123,5 +113,4 @@ public enum RepairEventKind : byte
 /// <param name="Partition">The partition of a replaced replica, else 0.</param>
 /// <param name="File">The path of a corrupt file, else empty.</param>
 /// <param name="AgeMs">How many milliseconds ago it happened last.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct RepairEvent(RepairEventKind Kind, ushort Partition, string File, ulong AgeMs);
+internal readonly record struct RepairEvent(RepairEventKind Kind, ushort Partition, string File, ulong AgeMs);

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
@@ -10,7 +9,6 @@ namespace KvStore.Protocol.Messages;
 /// <param name="Reads">The reads that were answered.</param>
 /// <param name="Writes">The writes that were answered.</param>
 /// <param name="Failures">Requests that were refused, or have an unknown outcome.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct RequestCounts(ulong Reads, ulong Writes, ulong Failures)
 {
     internal void Encode(ref WireWriter writer)

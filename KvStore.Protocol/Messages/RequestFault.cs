@@ -1,12 +1,10 @@
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
 
 /// <summary>Why a request cannot be accepted.</summary>
 /// <param name="Operation">The wrong operation or key, counted from 0. Null if it is not a single one.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct RequestFault(KvError Code, string Message, int? Operation = null)
+internal readonly record struct RequestFault(KvError Code, string Message, int? Operation = null)
 {
     internal static RequestFault Invalid(string message) => new(KvError.InvalidRequest, message);
 

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Text.Json.Serialization;
 
 namespace KvStore.Protocol.Messages;
@@ -26,14 +25,12 @@ public readonly record struct ScanRecord(ReadOnlyMemory<byte> Key, ReadOnlyMemor
 }
 
 /// <summary>A node, and for how many partitions it answered.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct ScanServer(ushort Node, ushort Partitions);
 
 /// <summary>
 /// Records in key order, and how they were read. The records of one partition are all of one applied index. A page is not a snapshot across
 /// partitions.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record ScanPage
 {
     /// <summary>The records. The list may be empty even if more follow, when the page has skipped many tombstones.</summary>

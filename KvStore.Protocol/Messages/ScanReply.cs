@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
@@ -13,8 +12,7 @@ namespace KvStore.Protocol.Messages;
 /// u16 n + n bytes cursor, list of servers, each: u16 node, u16 partitions
 /// </code>
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class ScanReply
+internal static class ScanReply
 {
     /// <summary>The size of a record without key and value.</summary>
     private const int FixedSize = 2 + 4 + WireRevision.Size + 8;

@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
@@ -46,8 +45,7 @@ public sealed partial record ScanRequest
     internal bool Bounds(ReadOnlySpan<byte> key) =>
         key.SequenceCompareTo(Start.Span) >= 0 && (End.IsEmpty || key.SequenceCompareTo(End.Span) < 0);
 
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public void Encode(IBufferWriter<byte> output)
+    internal void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
         writer.UInt8((byte)Consistency);
@@ -68,8 +66,7 @@ public sealed partial record ScanRequest
     }
 
     /// <exception cref="WireException">Truncated or malformed. <see cref="Check()"/> checks the limits.</exception>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public static ScanRequest Decode(ReadOnlySpan<byte> body)
+    internal static ScanRequest Decode(ReadOnlySpan<byte> body)
     {
         var reader = new WireReader(body);
         var (consistency, flags) = (reader.ReadReadConsistency(), reader.ReadFlags(known: 3));
@@ -99,8 +96,7 @@ public sealed partial record ScanRequest
     }
 
     /// <summary>Checks the request against the contract's limits. Null if nothing is wrong.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public RequestFault? Check()
+    internal RequestFault? Check()
     {
         if (LimitRecords == 0 || LimitBytes == 0) return RequestFault.Invalid("the limits of a scan page are at least 1");
         if (LimitRecords > Limits.ScanRecords) return RequestFault.TooLarge($"a page of {LimitRecords} records is above {Limits.ScanRecords}");

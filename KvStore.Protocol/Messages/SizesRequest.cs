@@ -12,7 +12,7 @@ internal sealed record SizesRequest(ushort Partition, ReadOnlyMemory<byte> Prefi
 {
     public const int MaxSeparatorBytes = byte.MaxValue;
 
-    /// <summary>A flag in the partition. Without it, the separator is a slash, as older nodes expect.</summary>
+    /// <summary>A flag in the partition. Without it, the separator is a slash.</summary>
     private const ushort WithSeparator = 0x8000;
 
     /// <summary>What ends the name of a folder. It is not empty.</summary>

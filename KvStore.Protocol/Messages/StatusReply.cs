@@ -1,11 +1,9 @@
 using System.Buffers;
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
 
 /// <summary>The state of a node, according to itself.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public enum NodeState : byte
 {
     Up = 1,
@@ -64,7 +62,6 @@ public enum NodeState : byte
 /// list of strings: the tokens that it has refused, u16 ms of its promises, u32 digest of its audit prefixes
 /// </code>
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed partial record StatusReply
 {
     public ushort Node { get; init; }
@@ -160,7 +157,7 @@ public sealed partial record StatusReply
     /// </summary>
     public ulong NewestSnapshotMs { get; init; }
 
-    /// <summary>Whether its binary was replaced, and it waits for its rolling restart (<see cref="Health.RestartTurn"/>).</summary>
+    /// <summary>Whether its binary was replaced, and it waits for its rolling restart.</summary>
     public bool AwaitsRestart { get; init; }
 
     /// <summary>The names of the members that took part in the cluster on an old copy of their data, until an operator acknowledges that.</summary>
@@ -225,8 +222,7 @@ public sealed partial record StatusReply
     /// <summary>The primary of a partition, as far as the node knows. 0 = unknown.</summary>
     public ushort LeaderOf(int partition) => partition < Leaders.Count ? Leaders[partition] : (ushort)0;
 
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public void Encode(IBufferWriter<byte> output)
+    internal void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
         writer.UInt16(Node);
@@ -266,7 +262,7 @@ public sealed partial record StatusReply
         writer.UInt64(NewestSnapshotMs);
         writer.Bool(AwaitsRestart);
         writer.List(RolledBack, static (ref WireWriter element, string name) => element.String(name));
-        writer.UInt32(LagMs);
+        writer.UInt32(0); // Reserved.
         writer.UInt32(Watchers);
         writer.UInt32(Leases);
         writer.String(EtcdListen);
@@ -289,8 +285,7 @@ public sealed partial record StatusReply
     }
 
     /// <exception cref="WireException">Truncated or malformed.</exception>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public static StatusReply Decode(ReadOnlySpan<byte> body)
+    internal static StatusReply Decode(ReadOnlySpan<byte> body)
     {
         var reader = WireReader.OpenAtEnd(body);
         var status = new StatusReply
@@ -332,8 +327,7 @@ public sealed partial record StatusReply
             NewestSnapshotMs = reader.ReadUInt64(),
             AwaitsRestart = reader.ReadBool(),
             RolledBack = reader.ReadList(static (ref WireReader element) => element.ReadString(), ushort.MaxValue),
-            LagMs = reader.ReadUInt32(),
-            Watchers = reader.ReadUInt32(),
+            Watchers = AfterReserved(ref reader),
             Leases = reader.ReadUInt32(),
             EtcdListen = reader.ReadString(),
             Usage = UsageReport.Decode(ref reader),
@@ -355,5 +349,11 @@ public sealed partial record StatusReply
             PromiseMs = reader.ReadUInt16(),
             AuditDigest = reader.ReadUInt32(),
         };
+    }
+
+    private static uint AfterReserved(ref WireReader reader)
+    {
+        reader.ReadUInt32();
+        return reader.ReadUInt32();
     }
 }

@@ -1,12 +1,10 @@
 using System.Buffers;
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
 
 /// <summary>When one node did its part of a request: each time in microseconds before the reply, 0 = it did not do this.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct NodeTimes
+internal readonly record struct NodeTimes
 {
     public required ushort Node { get; init; }
 
@@ -79,11 +77,9 @@ public readonly record struct NodeTimes
 ///       u16 node, u16 passed to, then u32 each: arrived, routed, begun, confirmed, answered, gathered, synced, records
 /// </code>
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record TimesReply(uint WorkedUs, IReadOnlyList<NodeTimes> Nodes)
+internal sealed record TimesReply(uint WorkedUs, IReadOnlyList<NodeTimes> Nodes)
 {
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public void Encode(IBufferWriter<byte> output)
+    internal void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
         writer.UInt32(WorkedUs);
@@ -92,8 +88,7 @@ public sealed record TimesReply(uint WorkedUs, IReadOnlyList<NodeTimes> Nodes)
     }
 
     /// <exception cref="WireException">Truncated.</exception>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public static TimesReply Decode(ReadOnlySpan<byte> body)
+    internal static TimesReply Decode(ReadOnlySpan<byte> body)
     {
         var reader = WireReader.OpenAtEnd(body);
         return new TimesReply(reader.ReadUInt32(), reader.ReadList(NodeTimes.Read, Limits.MaxNodes));

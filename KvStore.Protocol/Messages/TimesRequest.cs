@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.ComponentModel;
 using System.IO.Hashing;
 using KvStore.Protocol.Wire;
 
@@ -11,8 +10,7 @@ namespace KvStore.Protocol.Messages;
 /// u8 flags (1 a write), u16 partition, u64 index of the write's revision, or XXH3-64 of the key of a get: the latest one counts
 /// </code>
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct TimesRequest(bool IsWrite, ushort Partition, ulong Number)
+internal readonly record struct TimesRequest(bool IsWrite, ushort Partition, ulong Number)
 {
     public static TimesRequest OfWrite(ushort partition, ulong index) => new(true, partition, index);
 
@@ -21,8 +19,7 @@ public readonly record struct TimesRequest(bool IsWrite, ushort Partition, ulong
     /// <summary>Returns the number by which the nodes remember a get.</summary>
     public static ulong NumberOf(ReadOnlySpan<byte> key) => XxHash3.HashToUInt64(key);
 
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public void Encode(IBufferWriter<byte> output)
+    internal void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
         writer.Bool(IsWrite);
@@ -32,8 +29,7 @@ public readonly record struct TimesRequest(bool IsWrite, ushort Partition, ulong
     }
 
     /// <exception cref="WireException">Truncated or malformed.</exception>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public static TimesRequest Decode(ReadOnlySpan<byte> body)
+    internal static TimesRequest Decode(ReadOnlySpan<byte> body)
     {
         var reader = new WireReader(body);
         var request = new TimesRequest(reader.ReadBool(), reader.ReadUInt16(), reader.ReadUInt64());

@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
@@ -13,8 +12,7 @@ namespace KvStore.Protocol.Messages;
 /// u64 time, <see cref="Fingerprints"/>
 /// </code>
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record TokensReply(bool IsSecured, IReadOnlyList<AccessToken> Tokens)
+internal sealed record TokensReply(bool IsSecured, IReadOnlyList<AccessToken> Tokens)
 {
     private const byte SecuredFlag = 1;
     private const byte ChangingFlag = 2;
@@ -34,8 +32,7 @@ public sealed record TokensReply(bool IsSecured, IReadOnlyList<AccessToken> Toke
     /// <summary>The time by which the node judges the expiry of tokens, since the Unix epoch. 0 if it does not say.</summary>
     internal ulong TimeMs { get; init; }
 
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public void Encode(IBufferWriter<byte> output)
+    internal void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
         writer.UInt8((byte)((IsSecured ? SecuredFlag : 0) | (IsChangingKey ? ChangingFlag : 0)
@@ -53,8 +50,7 @@ public sealed record TokensReply(bool IsSecured, IReadOnlyList<AccessToken> Toke
     }
 
     /// <exception cref="WireException">Truncated or malformed.</exception>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public static TokensReply Decode(ReadOnlySpan<byte> body)
+    internal static TokensReply Decode(ReadOnlySpan<byte> body)
     {
         var reader = WireReader.OpenAtEnd(body);
         var flags = reader.ReadUInt8();
@@ -74,5 +70,4 @@ public sealed record TokensReply(bool IsSecured, IReadOnlyList<AccessToken> Toke
 /// <param name="Name">The name of the token.</param>
 /// <param name="Connections">The number of all its connections.</param>
 /// <param name="Outdated">The number of those that use a secret or a key that is being rotated out.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record TokenUse(string Name, uint Connections, uint Outdated);
+internal sealed record TokenUse(string Name, uint Connections, uint Outdated);

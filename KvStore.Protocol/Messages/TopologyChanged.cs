@@ -1,12 +1,10 @@
 using System.Buffers;
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
 
 /// <summary>Tells a client with a long connection that there is a new topology, which it may request: u64 version.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct TopologyChanged(ulong Version)
+internal readonly record struct TopologyChanged(ulong Version)
 {
     public void Encode(IBufferWriter<byte> output)
     {

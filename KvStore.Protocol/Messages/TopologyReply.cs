@@ -1,12 +1,10 @@
 using System.Buffers;
-using System.ComponentModel;
 using System.Numerics;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
 
 /// <summary>The state of a member in the topology, which does not say whether it is alive.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public enum MemberState : byte
 {
     /// <summary>The member holds replicas.</summary>
@@ -20,7 +18,6 @@ public enum MemberState : byte
 }
 
 /// <summary>Whether a node is alive, as another one sees it.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public enum Liveness : byte
 {
     Unknown = 0,
@@ -30,7 +27,6 @@ public enum Liveness : byte
 
 /// <summary>One member of the cluster.</summary>
 /// <param name="Liveness">According to the answering node.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record TopologyMember(
     ushort Node, string Name, string Address, string Zone, uint Weight, MemberState State, Liveness Liveness)
 {
@@ -56,7 +52,6 @@ public sealed record TopologyMember(
 /// list of strings: the preferred zones
 /// </code>
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed partial record TopologyReply
 {
     /// <summary>Each forced recovery skips so many versions. All other changes together never make so many.</summary>
@@ -88,7 +83,7 @@ public sealed partial record TopologyReply
     /// <summary>Removed nodes that may still have unreplicated fast writes.</summary>
     public IReadOnlyList<FormerMember> Former { get; init; } = [];
 
-    public FeatureLevel Level { get; init; } = FeatureLevel.First;
+    public FeatureLevel Level { get; init; } = FeatureLevel.Floor;
 
     internal RestoreState Restore { get; init; }
 
@@ -104,8 +99,7 @@ public sealed partial record TopologyReply
     /// </summary>
     public static bool AreParted(ulong one, ulong other) => one / VersionsPerRescue != other / VersionsPerRescue;
 
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public void Encode(IBufferWriter<byte> output)
+    internal void Encode(IBufferWriter<byte> output)
     {
         if (Replicas.Length != PartitionCount * Limits.Replicas || Leaders.Length != PartitionCount)
             throw new InvalidOperationException("replicas and leaders must be given for every partition");
@@ -126,8 +120,7 @@ public sealed partial record TopologyReply
     }
 
     /// <exception cref="WireException">Truncated or malformed.</exception>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public static TopologyReply Decode(ReadOnlySpan<byte> body)
+    internal static TopologyReply Decode(ReadOnlySpan<byte> body)
     {
         var reader = WireReader.OpenAtEnd(body);
         var clusterId = reader.ReadUInt128();

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
@@ -7,7 +6,6 @@ namespace KvStore.Protocol.Messages;
 /// What clients asked of one node, or of all nodes of a cluster.
 /// <code>u32 reads, u32 writes, u32 failures, u32 median us, u32 p99 us</code>
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record Traffic
 {
     /// <summary>The window of the counts.</summary>

@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
@@ -7,8 +6,7 @@ namespace KvStore.Protocol.Messages;
 /// <summary>
 /// An atomic batch that encodes each operation as it is added, so that callers that write millions of records keep no object for each. It is not thread-safe.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class WriteBatch : IDisposable
+internal sealed class WriteBatch : IDisposable
 {
     private readonly FrameBuffer _operations = new();
 
@@ -27,15 +25,13 @@ public sealed class WriteBatch : IDisposable
     }
 
     /// <inheritdoc cref="Add(in WriteOperation)"/>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public void Add(in WriteOperationView operation)
+    internal void Add(in WriteOperationView operation)
     {
         _operations.Write(operation.Encoded);
         Count++;
     }
 
     /// <summary>For <c>foreach</c>. The operations are valid until the batch changes.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
     public WriteOperations GetEnumerator() => new(Count, _operations.Written);
 
     public void Dispose() => _operations.Dispose();

@@ -1,10 +1,8 @@
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
 
 /// <summary>What must be true of the current record, so that a strong write takes effect.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public enum ConditionKind : byte
 {
     None = 0,

@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
@@ -9,8 +8,7 @@ namespace KvStore.Protocol.Messages;
 /// finds one in its log halts.
 /// </summary>
 [Flags]
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum OperationFlags : byte
+internal enum OperationFlags : byte
 {
     None = 0,
 
@@ -35,14 +33,13 @@ public enum OperationFlags : byte
 /// The operand is u64 expiry or u64 lease if a flag says so, then what the condition compares with. Because n is given, an operation of a later release
 /// can be passed over without being understood.
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly ref partial struct WriteOperationView
+internal readonly ref partial struct WriteOperationView
 {
     internal const int HeadBytes = 10;
 
     /// <summary>
-    /// Deletes the etcd keys from the key up to and including the value. Only the log has it, at
-    /// <see cref="FeatureLevel.Retention"/>, so its number lies far from those of clients.
+    /// Deletes the etcd keys from the key up to and including the value. Only the log has it, so its
+    /// number lies far from those of clients.
     /// </summary>
     internal const WriteKind DeleteRange = (WriteKind)128;
 
@@ -74,7 +71,7 @@ public readonly ref partial struct WriteOperationView
     /// <summary>The amount of an add, or the time to live of a grant in milliseconds. The operation must have no <see cref="Fault"/>.</summary>
     public long Number => BinaryPrimitives.ReadInt64LittleEndian(Value);
 
-    /// <summary>Whether it is an add whose amount is followed by its <see cref="Bounds"/>. That needs <see cref="FeatureLevel.Retention"/>.</summary>
+    /// <summary>Whether it is an add whose amount is followed by its <see cref="Bounds"/>.</summary>
     internal bool HasBounds => Kind == WriteKind.Add && Value.Length == 3 * sizeof(long);
 
     /// <summary>The least and the greatest sum that an add may have.</summary>
@@ -90,9 +87,6 @@ public readonly ref partial struct WriteOperationView
 
     /// <summary>Whether its effects or its result depend on stored values or on a lease.</summary>
     public bool ReadsState => Kind > WriteKind.Check || (Flags & (OperationFlags.Lease | OperationFlags.ReturnsPrevious)) != 0;
-
-    /// <summary>Whether it needs <see cref="FeatureLevel.Coordination"/>.</summary>
-    public bool NeedsCoordination => ReadsState || ConditionKind == ConditionKind.IfPresent;
 
     /// <summary>Says which parts of a known operation contradict each other, or is null. Such an operation enters no log.</summary>
     public string? Fault => Kind switch
@@ -204,8 +198,7 @@ public readonly ref partial struct WriteOperationView
 }
 
 /// <summary>Consecutive operations, for <c>foreach</c>. The caller has checked that this number is there.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public ref struct WriteOperations(int count, ReadOnlySpan<byte> bytes)
+internal ref struct WriteOperations(int count, ReadOnlySpan<byte> bytes)
 {
     private ReadOnlySpan<byte> _rest = bytes;
     private WriteOperationView _current;

@@ -1,6 +1,5 @@
 using System.Buffers;
 using System.Buffers.Binary;
-using System.ComponentModel;
 using System.Text;
 using KvStore.Protocol.Wire;
 
@@ -15,8 +14,7 @@ namespace KvStore.Protocol.Messages;
 ///       list of missing nodes as in an Error, u8 flags (1 sum, 2 previous), i64 sum, u32 n + n bytes previous; or an earlier end
 /// </code>
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class WriteReply
+internal static class WriteReply
 {
     /// <summary>The size of a result without its nodes and its message.</summary>
     private const int FixedSize = 2 + 1 + 1 + 1 + 2 + 2 + WireRevision.Size + 1 + 2;

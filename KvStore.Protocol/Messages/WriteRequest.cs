@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
@@ -13,8 +12,7 @@ namespace KvStore.Protocol.Messages;
 /// Without the flag all keys must share a partition and the batch is atomic; with it each partition's part is atomic and reports its own outcome.
 /// Then the id counts in each partition by itself.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class WriteRequest
+internal static class WriteRequest
 {
     public static void Encode(
         IBufferWriter<byte> output, WriteMode mode, WriteKind kind, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value,

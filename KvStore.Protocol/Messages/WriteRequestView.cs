@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
@@ -7,8 +6,7 @@ namespace KvStore.Protocol.Messages;
 /// A write request that is read in place, without copies or allocations. Valid as long as the body. The layout is at <see cref="WriteRequest"/>.
 /// <c>foreach</c> gives the operations, whose structure <see cref="Decode"/> has checked.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly ref partial struct WriteRequestView
+internal readonly ref partial struct WriteRequestView
 {
     private WriteRequestView(
         ReadOnlySpan<byte> encoded, WriteMode mode, bool perPartition, int count, ReadOnlySpan<byte> requestId, ReadOnlySpan<byte> operations)
@@ -90,34 +88,6 @@ public readonly ref partial struct WriteRequestView
         return Count > 1 && total > Limits.BatchBytes
             ? RequestFault.TooLarge($"a batch of {total} bytes is larger than {Limits.BatchBytes}: send several")
             : null;
-    }
-
-    /// <summary>Checks that a cluster at a feature level may log all operations. Null if it may.</summary>
-    public RequestFault? CheckLevel(byte level)
-    {
-        if (level >= FeatureLevel.EtcdImports) return null;
-        foreach (var operation in this)
-        {
-            if (operation.Kind is EtcdImportOperations.Put or EtcdImportOperations.Raise)
-                return NeedsLevel("the revisions of an import from etcd", FeatureLevel.EtcdImports);
-        }
-
-        if (level >= FeatureLevel.Retention) return null;
-        if (!RequestId.IsEmpty && IdempotencyId.EndOf(RequestId) == IdempotencyId.NoExpiry)
-            return NeedsLevel("idempotency keys without a time", FeatureLevel.Retention);
-        foreach (var operation in this)
-        {
-            if (operation.HasBounds) return NeedsLevel("the min and max of an add", FeatureLevel.Retention);
-            if (level < FeatureLevel.Coordination && operation.NeedsCoordination)
-                return NeedsLevel("leases, locks, add, if-present and previous values", FeatureLevel.Coordination);
-        }
-
-        return null;
-
-        static RequestFault NeedsLevel(string features, byte needed) => new(
-            KvError.UnsupportedVersion,
-            $"{features} need feature level {needed}, and the cluster's upgrade is not final: "
-            + "upgrade all nodes, and run 'sudo kvctl cluster finalize-upgrade'");
     }
 
     public WriteOperations GetEnumerator() => new(Count, Operations);

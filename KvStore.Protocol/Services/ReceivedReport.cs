@@ -20,15 +20,6 @@ internal sealed record ReceivedReport(string Token, ulong Name, long ArrivedMs, 
     /// <summary>When the process started, by the holder's clock. It is too late by the report's transit time.</summary>
     public long StartedMs => ArrivedMs - Report.UptimeMs;
 
-    /// <summary>
-    /// The name that release 0.6 would have had for the service, as far as the report shows its prefixes.
-    /// </summary>
-    public ulong LegacyName => NameOf(Report.Sources, Report.Process with
-    {
-        Host = Report.Process.Host.Split('.')[0],
-        Program = Report.LegacyProgram,
-    });
-
     /// <summary>When the host booted, by the holder's clock.</summary>
     private long BootedMs => ArrivedMs - Report.TimeMs;
 

@@ -38,7 +38,7 @@ internal sealed class ReportComposer
     /// <returns>Whether the next report differs from the last. After the end, none does.</returns>
     public bool Set(ServiceStanding standing)
     {
-        const ServiceMarks Lasting = ServiceMarks.HasPassed | ServiceMarks.IsNested | ServiceMarks.NamesLacks;
+        const ServiceMarks Lasting = ServiceMarks.HasPassed | ServiceMarks.NamesLacks;
         var marks = standing.Marks | (_marks & Lasting) | standing.State switch
         {
             ServiceState.Current => ServiceMarks.HasPassed,

@@ -20,8 +20,7 @@ internal enum ServiceMarks : ushort
     /// <summary>A run of its command has held back a change for a minute.</summary>
     IsStalled = 8,
 
-    /// <summary>Its program runs under a second kvctl. Release 0.6 reported that kvctl as the program.</summary>
-    IsNested = 16,
+    // 16 is reserved.
 
     /// <summary>The turn of its rollout is its own, or its predecessor's.</summary>
     HasTurn = 32,

@@ -11,8 +11,7 @@ namespace KvStore.Protocol.Services;
 /// </code>
 /// </summary>
 /// <param name="Sequence">
-/// Grows with each report of the process. If its top bit is set, its lowest 16 bits are the <see cref="Marks"/>. Nodes
-/// of release 0.6 refuse further fields and flags, but pass this number on.
+/// Grows with each report of the process. Its top bit is set, and its lowest 16 bits are the <see cref="Marks"/>.
 /// </param>
 /// <param name="TimeMs">When the process made the report, by the clock of <see cref="ServiceProcess.Boot"/>.</param>
 /// <param name="IsUnsaved">Whether the service cannot write its fallback file.</param>
@@ -33,24 +32,12 @@ internal sealed record ServiceReport(
     public const int TransitMs = 1_000;
 
     private const long MaxTimeMs = 1L << 48;
-    private const ulong HasMarks = 1UL << 63;
+    private const ulong MarksBit = 1UL << 63;
 
-    /// <summary>
-    /// Whether release 0.6 has sent it. That release knows no marks, and cuts the host's name at a dot.
-    /// </summary>
-    public bool IsLegacy => Sequence < HasMarks;
+    /// <summary>False for a report of release 0.6, which a node drops.</summary>
+    public bool HasMarks => Sequence >= MarksBit;
 
-    /// <summary>Release 0.6 names the changed keys only in an exit that ends a trial.</summary>
-    public ServiceMarks Marks => !IsLegacy ? (ServiceMarks)(ushort)Sequence : State switch
-    {
-        ServiceState.Current => ServiceMarks.HasPassed,
-        ServiceState.Rejected => ServiceMarks.HasFailed,
-        ServiceState.Exited when Reason.Contains("; changed: ", StringComparison.Ordinal) => ServiceMarks.HasFailed,
-        _ => ServiceMarks.None,
-    };
-
-    /// <summary>The program as release 0.6 would have named it.</summary>
-    public string LegacyProgram => Has(ServiceMarks.IsNested) ? "kvctl" : Process.Program;
+    public ServiceMarks Marks => HasMarks ? (ServiceMarks)(ushort)Sequence : ServiceMarks.None;
 
     public long UptimeMs => TimeMs - Process.StartedMs;
 
@@ -58,7 +45,7 @@ internal sealed record ServiceReport(
 
     /// <summary>Whether it is a run outside any unit that has never worked, as from a shell.</summary>
     public bool IsStray =>
-        this is { State: ServiceState.Exited, Process.Unit: "", IsLegacy: false } && !Has(ServiceMarks.HasPassed);
+        this is { State: ServiceState.Exited, Process.Unit: "" } && !Has(ServiceMarks.HasPassed);
 
     /// <summary>Whether its program has failed with the records, and might work with the previous ones.</summary>
     public bool BlamesRecords =>
@@ -78,7 +65,7 @@ internal sealed record ServiceReport(
 
     /// <summary>Returns this report with a higher sequence number.</summary>
     public ServiceReport Next(ServiceMarks marks) =>
-        this with { Sequence = ((Sequence | ushort.MaxValue) + 1) | HasMarks | (ushort)marks };
+        this with { Sequence = ((Sequence | ushort.MaxValue) + 1) | MarksBit | (ushort)marks };
 
     public void Encode(IBufferWriter<byte> output)
     {

@@ -14,10 +14,8 @@ namespace KvStore.Protocol.Services;
 /// watch saves a connection.
 /// </param>
 /// <param name="program">The name of the program, without its arguments.</param>
-/// <param name="marks">Those that all reports have.</param>
 internal sealed class ServiceReporter(
-    Func<CancellationToken, Task<KvClient>> connect, string program, IReadOnlyList<ServiceSource> sources,
-    ServiceMarks marks = default)
+    Func<CancellationToken, Task<KvClient>> connect, string program, IReadOnlyList<ServiceSource> sources)
 {
     /// <summary>Limits the reports of a service whose records change all the time.</summary>
     private static readonly TimeSpan s_shortestPause = TimeSpan.FromMilliseconds(100);
@@ -27,8 +25,7 @@ internal sealed class ServiceReporter(
 
     private readonly Lock _gate = new();
     private readonly TaskCompletionSource _ended = NewSignal();
-    private readonly ReportComposer _composer =
-        new(ServiceProcess.Start(program), sources, marks | ServiceMarks.NamesLacks);
+    private readonly ReportComposer _composer = new(ServiceProcess.Start(program), sources, ServiceMarks.NamesLacks);
     private TaskCompletionSource _changed = NewSignal();
     private Task? _running;
     private KvClient? _client;
@@ -104,9 +101,6 @@ internal sealed class ServiceReporter(
     {
         if (!_composer.Fits) return;
         var client = _client ??= await connect(stop).ConfigureAwait(false);
-
-        // An older node would count and log each report as a denied request.
-        if (!await client.TakesReportsAsync(s_interval, stop).ConfigureAwait(false)) return;
 
         // A watch of the prefix is connected to this node, too.
         var request = new OtherRequest(FrameType.ServiceReport, output => Encode(state, output), isRepeatable: true);

@@ -21,6 +21,6 @@ internal enum ServiceState : byte
     /// <summary>It has ended with a failure.</summary>
     Exited = 5,
 
-    /// <summary>It has not reported for a while. Only a <see cref="RolloutJudge"/> assigns this state.</summary>
+    /// <summary>It has not reported for a while. Only the judge of a rollout assigns this state.</summary>
     Silent = 6,
 }

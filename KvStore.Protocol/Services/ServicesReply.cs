@@ -17,9 +17,6 @@ internal enum ReportCoverage : byte
 
     /// <summary>The node has recently dropped a report for the prefix, because a budget was exhausted.</summary>
     Dropping = 3,
-
-    /// <summary>The node's release knows no reports.</summary>
-    Unsupported = 4,
 }
 
 /// <summary>

@@ -1,10 +1,7 @@
-using System.ComponentModel;
-
-namespace KvStore.Protocol.Messages;
+namespace KvStore.Protocol.Wire;
 
 /// <summary>What a client may do.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum AccessRole : byte
+internal enum AccessRole : byte
 {
     /// <summary>The client may read the cluster's status.</summary>
     Monitor = 1,

@@ -1,10 +1,7 @@
-using System.ComponentModel;
-
 namespace KvStore.Protocol.Wire;
 
 /// <summary>The keys that etcd's clients see. They are stored behind one hash tag, so they share a partition, and only they have a history.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class EtcdKeys
+internal static class EtcdKeys
 {
     public static ReadOnlySpan<byte> Prefix => "{etcd}"u8;
 

@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.ComponentModel;
 
 namespace KvStore.Protocol.Wire;
 
@@ -8,8 +7,7 @@ namespace KvStore.Protocol.Wire;
 /// the buffer moves on.
 /// </summary>
 /// <param name="DeadlineMs">How many milliseconds the sender waits, counted from when it sent the frame. 0 = it did not say.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly partial record struct Frame(
+internal readonly partial record struct Frame(
     FrameType Type, FrameFlags Flags, ulong RequestId, uint DeadlineMs, TraceContext Trace, ReadOnlySequence<byte> Body)
 {
     /// <summary>

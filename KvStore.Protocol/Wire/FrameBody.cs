@@ -1,14 +1,12 @@
 using System.Buffers;
 using System.Buffers.Binary;
-using System.ComponentModel;
 
 namespace KvStore.Protocol.Wire;
 
 /// <summary>
 /// The body of a frame as one span. If the body is contiguous, the span points into the frame. Otherwise it points into a rented array, which Dispose returns.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public ref struct FrameBody
+internal ref struct FrameBody
 {
     private byte[]? _rented;
 

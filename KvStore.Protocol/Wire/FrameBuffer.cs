@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.ComponentModel;
 
 namespace KvStore.Protocol.Wire;
 
@@ -7,8 +6,7 @@ namespace KvStore.Protocol.Wire;
 /// A growing rented array, in which frames are built one after the other. One owner, not thread-safe. <see cref="Clear"/> keeps the array for the
 /// next use, unless it has grown large. <see cref="Dispose"/> returns it.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class FrameBuffer : IBufferWriter<byte>, IDisposable
+internal sealed class FrameBuffer : IBufferWriter<byte>, IDisposable
 {
     private const int FirstBytes = 4096;
     private const int KeepBytes = 1 << 20;

@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.ComponentModel;
 
 namespace KvStore.Protocol.Wire;
 
@@ -8,8 +7,7 @@ namespace KvStore.Protocol.Wire;
 /// reused until the garbage collector takes them. Otherwise many large frames in a row would fill the memory before it runs. A caller that keeps a large array
 /// for good need not return it.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class FrameMemory
+internal static class FrameMemory
 {
     /// <summary>Larger arrays do not come from the shared pool.</summary>
     public const int MostPooledBytes = 1 << 20;

@@ -1,13 +1,11 @@
 using System.Buffers;
 using System.Buffers.Binary;
-using System.ComponentModel;
 using KvStore.Protocol.Checksums;
 
 namespace KvStore.Protocol.Wire;
 
 /// <summary>Cuts frames from received bytes. Stateless; the layout is at <see cref="Frame.HeaderSize"/>.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class FrameReader
+internal static class FrameReader
 {
     private const FrameFlags KnownFlags = FrameFlags.Compressed | FrameFlags.Deadline | FrameFlags.Trace;
 
@@ -18,12 +16,7 @@ public static class FrameReader
     /// <param name="limitBytes">The largest accepted length field. It is checked as soon as its four bytes have arrived.</param>
     /// <param name="frame">Points into the buffer's memory.</param>
     /// <exception cref="WireException">The rest of the stream cannot be read. Close the connection.</exception>
-    public static bool TryRead(ref ReadOnlySequence<byte> buffer, int limitBytes, out Frame frame) =>
-        TryRead(ref buffer, limitBytes, FrameChecksum.Crc32C, out frame);
-
-    /// <inheritdoc cref="TryRead(ref ReadOnlySequence{byte}, int, out Frame)"/>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public static bool TryRead(ref ReadOnlySequence<byte> buffer, int limitBytes, FrameChecksum checksum, out Frame frame)
+    public static bool TryRead(ref ReadOnlySequence<byte> buffer, int limitBytes, out Frame frame)
     {
         frame = default;
         if (buffer.Length < Frame.LengthSize) return false;
@@ -35,7 +28,7 @@ public static class FrameReader
 
         var content = buffer.Slice(Frame.LengthSize, length);
         buffer = buffer.Slice(content.End);
-        frame = Parse(content, checksum);
+        frame = Parse(content);
         return true;
     }
 
@@ -71,7 +64,7 @@ public static class FrameReader
         return BinaryPrimitives.ReadUInt32LittleEndian(bytes);
     }
 
-    private static Frame Parse(in ReadOnlySequence<byte> content, FrameChecksum checksum)
+    private static Frame Parse(in ReadOnlySequence<byte> content)
     {
         Span<byte> copy = stackalloc byte[Frame.MinLength + sizeof(uint) + TraceContext.Size];
         scoped var first = content.FirstSpan;
@@ -83,7 +76,7 @@ public static class FrameReader
         }
 
         var reader = new WireReader(first);
-        if (reader.ReadUInt32() != ChecksumOf(content.Slice(Frame.ChecksumSize), checksum))
+        if (reader.ReadUInt32() != ChecksumOf(content.Slice(Frame.ChecksumSize)))
             throw new WireException(WireError.BadChecksum, "a frame's checksum is wrong");
         var type = (FrameType)reader.ReadUInt8();
         var flags = (FrameFlags)reader.ReadUInt8();
@@ -95,9 +88,8 @@ public static class FrameReader
         return new Frame(type, flags, requestId, deadlineMs, trace, content.Slice(reader.Position));
     }
 
-    internal static uint ChecksumOf(in ReadOnlySequence<byte> bytes, FrameChecksum kind)
+    private static uint ChecksumOf(in ReadOnlySequence<byte> bytes)
     {
-        if (kind == FrameChecksum.Xxh3) return LegacyChecksum.Of(bytes);
         if (bytes.IsSingleSegment) return Crc32C.Of(bytes.FirstSpan);
         var checksum = 0u;
         foreach (var segment in bytes) checksum = Crc32C.Append(checksum, segment.Span);

@@ -1,13 +1,10 @@
-using System.ComponentModel;
-
 namespace KvStore.Protocol.Wire;
 
 /// <summary>
 /// What the body of a frame is. From 0x08 to 0x3f, requests are even, and the reply to each is the next odd number. Numbers never change their
 /// meaning.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum FrameType : byte
+internal enum FrameType : byte
 {
     Hello = 0x01,
     HelloAck = 0x02,
@@ -103,15 +100,12 @@ public enum FrameType : byte
     Accept = 0x3c,
     AcceptReply = 0x3d,
 
-    /// <summary>Forms an open cluster from a list of nodes. Only for the hidden <c>cluster init --nodes</c>.</summary>
-    Bootstrap = 0x3e,
-    BootstrapReply = 0x3f,
+    // 0x3e and 0x3f are reserved.
 
     /// <summary>The first of the types that only nodes send to each other.</summary>
     FirstPeer = 0x40,
 
     /// <summary>The last of them.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
     LastPeer = 0x7f,
 
     /// <summary>A call of the etcd listener that only reads. Only nodes send it.</summary>
@@ -147,8 +141,7 @@ public enum FrameType : byte
     ServicesReply = 0x8f,
 }
 
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class FrameTypes
+internal static class FrameTypes
 {
     /// <summary>Whether a request may leave an effect behind. An error then says what is known of that.</summary>
     public static bool HasEffect(this FrameType type) => RequestTypes.Find(type) is { Effect: not RequestEffect.None };
@@ -160,8 +153,7 @@ public static class FrameTypes
 
 /// <summary>Optional parts of a frame. A receiver refuses unknown bits, because they may change the layout.</summary>
 [Flags]
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum FrameFlags : byte
+internal enum FrameFlags : byte
 {
     None = 0,
 

@@ -1,6 +1,5 @@
 using System.Buffers;
 using System.Buffers.Binary;
-using System.ComponentModel;
 using K4os.Compression.LZ4;
 using KvStore.Protocol.Checksums;
 
@@ -12,12 +11,10 @@ namespace KvStore.Protocol.Wire;
 /// Compresses a body above <see cref="FrameWriter.CompressFromBytes"/> if that saves an eighth. Only for receivers that declared
 /// <see cref="Features.AcceptsLz4"/>.
 /// </param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct FrameOptions(uint DeadlineMs = 0, TraceContext Trace = default, bool Compress = false);
+internal readonly record struct FrameOptions(uint DeadlineMs = 0, TraceContext Trace = default, bool Compress = false);
 
 /// <summary>Writes frames; the layout is at <see cref="Frame.HeaderSize"/>.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class FrameWriter
+internal static class FrameWriter
 {
     /// <summary>Bodies below this size are never compressed.</summary>
     public const int CompressFromBytes = 1024;

@@ -1,10 +1,7 @@
-using System.ComponentModel;
-
 namespace KvStore.Protocol.Wire;
 
 /// <summary>Compares keys by their bytes, in the order of a scan. Its hash codes differ between processes.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class KeyComparer
+internal sealed class KeyComparer
     : IComparer<ReadOnlyMemory<byte>>, IEqualityComparer<ReadOnlyMemory<byte>>, IAlternateEqualityComparer<ReadOnlySpan<byte>, ReadOnlyMemory<byte>>
 {
     private KeyComparer()

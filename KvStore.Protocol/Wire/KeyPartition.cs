@@ -1,12 +1,10 @@
-using System.ComponentModel;
 using System.IO.Hashing;
 using System.Numerics;
 
 namespace KvStore.Protocol.Wire;
 
 /// <summary>Says which partition a key belongs to. This is part of the protocol, so that clients can ask the right node first.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class KeyPartition
+internal static class KeyPartition
 {
     /// <summary>
     /// The part of a key that decides the partition: the bytes between the first <c>{</c> and the next <c>}</c>. If there are none, it is the whole

@@ -1,10 +1,7 @@
-using System.ComponentModel;
-
 namespace KvStore.Protocol.Wire;
 
 /// <summary>The keys from <paramref name="Start"/> (inclusive) to <paramref name="End"/> (exclusive), in the order of their bytes.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct KeyRange(ReadOnlyMemory<byte> Start, ReadOnlyMemory<byte> End)
+internal readonly record struct KeyRange(ReadOnlyMemory<byte> Start, ReadOnlyMemory<byte> End)
 {
     public bool IsEmpty => Start.Span.SequenceCompareTo(End.Span) >= 0;
 

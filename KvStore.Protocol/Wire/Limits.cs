@@ -1,13 +1,10 @@
-using System.ComponentModel;
-
 namespace KvStore.Protocol.Wire;
 
 /// <summary>
 /// The sizes that the contract promises. A request above one of them is refused as <c>too_large</c>, and the connection stays usable. A frame above
 /// <see cref="FrameBytes"/> ends the connection.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static partial class Limits
+internal static partial class Limits
 {
     public const int KeyBytes = 4096;
     public const int ValueBytes = 16 << 20;

@@ -1,7 +1,5 @@
 using System.Buffers;
 using System.Buffers.Binary;
-using System.ComponentModel;
-using System.IO.Hashing;
 using KvStore.Protocol.Checksums;
 
 namespace KvStore.Protocol.Wire;
@@ -10,14 +8,12 @@ namespace KvStore.Protocol.Wire;
 /// One frame that is read in fragments, because a large one would fill the connection's buffer. It is kept until it is complete. If there is no memory for it,
 /// only its header is kept, which identifies the request. One owner, not thread-safe.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class PartialFrame : IDisposable
+internal sealed class PartialFrame : IDisposable
 {
     private readonly byte[] _head = new byte[Frame.HeaderSize];
     private readonly int _size;
     private byte[]? _kept;
     private uint _droppedChecksum;
-    private XxHash3? _droppedHash;
     private int _received;
 
     /// <param name="lengthField">The length field of the frame. The caller has checked it against the limits.</param>
@@ -27,9 +23,6 @@ public sealed class PartialFrame : IDisposable
         _size = lengthField + Frame.LengthSize;
         if (isKept) _kept = FrameMemory.Rent(_size);
     }
-
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public FrameChecksum Checksum { get; init; }
 
     public bool IsKept => _kept is not null;
 
@@ -60,10 +53,10 @@ public sealed class PartialFrame : IDisposable
         if (_kept is { } kept)
         {
             var whole = new ReadOnlySequence<byte>(kept, 0, _size);
-            return FrameReader.TryRead(ref whole, _size, Checksum, out var frame) ? frame : throw new InvalidOperationException("the frame is not complete");
+            return FrameReader.TryRead(ref whole, _size, out var frame) ? frame : throw new InvalidOperationException("the frame is not complete");
         }
 
-        if (BinaryPrimitives.ReadUInt32LittleEndian(_head.AsSpan(Frame.LengthSize)) != (uint)(_droppedHash?.GetCurrentHashAsUInt64() ?? _droppedChecksum))
+        if (BinaryPrimitives.ReadUInt32LittleEndian(_head.AsSpan(Frame.LengthSize)) != _droppedChecksum)
             throw new WireException(WireError.BadChecksum, "a frame's checksum is wrong");
         var requestId = BinaryPrimitives.ReadUInt64LittleEndian(_head.AsSpan(Frame.RequestIdAt));
         return new Frame((FrameType)_head[Frame.TypeAt], default, requestId, 0, default, default);
@@ -86,7 +79,6 @@ public sealed class PartialFrame : IDisposable
     private void CheckDropped(ReadOnlySpan<byte> fragment, int at)
     {
         var covered = fragment[Math.Clamp(Frame.TypeAt - at, 0, fragment.Length)..];
-        if (Checksum == FrameChecksum.Xxh3) (_droppedHash ??= new XxHash3()).Append(covered);
-        else _droppedChecksum = Crc32C.Append(_droppedChecksum, covered);
+        _droppedChecksum = Crc32C.Append(_droppedChecksum, covered);
     }
 }

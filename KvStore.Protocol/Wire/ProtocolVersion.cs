@@ -1,10 +1,7 @@
-using System.ComponentModel;
-
 namespace KvStore.Protocol.Wire;
 
 /// <summary>The versions of the protocol that this build speaks, and the optional features that it declares in the handshake.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class ProtocolVersion
+internal static class ProtocolVersion
 {
     public const byte Min = 1;
     public const byte Max = 1;
@@ -19,8 +16,7 @@ public static class ProtocolVersion
 
 /// <summary>Bits of the features field of Hello and HelloAck. Unknown bits are ignored.</summary>
 [Flags]
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum Features : ulong
+internal enum Features : ulong
 {
     None = 0,
 

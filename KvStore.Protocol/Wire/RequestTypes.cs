@@ -67,7 +67,6 @@ internal static class RequestTypes
         new(FrameType.Invite, None, Membership),
         new(FrameType.Init, Administration, Membership),
         new(FrameType.Join, Administration, Membership),
-        new(FrameType.Bootstrap, Administration, Membership),
         new(FrameType.Recover, Administration, Membership),
         new(FrameType.ChangeKey, Administration, Membership),
         new(FrameType.Accept, Administration, Membership));

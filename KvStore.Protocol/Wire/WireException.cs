@@ -1,10 +1,7 @@
-using System.ComponentModel;
-
 namespace KvStore.Protocol.Wire;
 
 /// <summary>What is wrong with received bytes.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum WireError : byte
+internal enum WireError : byte
 {
     /// <summary>A body ends before its fields do.</summary>
     Truncated = 1,
@@ -28,8 +25,7 @@ public enum WireError : byte
 /// Received bytes violate the protocol. Readers and decoders throw no other exception. If <see cref="FrameReader"/> throws it, the stream is lost,
 /// and the connection must be closed. If the decoder of a message throws it, only this request is invalid.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class WireException(WireError error, string message) : Exception(message)
+internal sealed class WireException(WireError error, string message) : Exception(message)
 {
     public WireError Error { get; } = error;
 

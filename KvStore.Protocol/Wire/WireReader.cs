@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using System.ComponentModel;
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using System.Text;
@@ -7,8 +6,7 @@ using System.Text;
 namespace KvStore.Protocol.Wire;
 
 /// <summary>Reads one element of a list.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public delegate T ElementReader<out T>(ref WireReader element);
+internal delegate T ElementReader<out T>(ref WireReader element);
 
 /// <summary>Reads the fields of a message body, little-endian, never past its end.</summary>
 /// <remarks>
@@ -16,8 +14,7 @@ public delegate T ElementReader<out T>(ref WireReader element);
 /// its end are 0, and anything behind the last known field is ignored. Every method throws <see cref="WireException"/> if a field is cut off. No
 /// length gets memory before that many bytes have arrived.
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public ref struct WireReader
+internal ref struct WireReader
 {
     private readonly ReadOnlySpan<byte> _bytes;
     private readonly bool _isOpenAtEnd;

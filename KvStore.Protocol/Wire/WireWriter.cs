@@ -1,18 +1,15 @@
 using System.Buffers;
 using System.Buffers.Binary;
-using System.ComponentModel;
 using System.Runtime.CompilerServices;
 using System.Text;
 
 namespace KvStore.Protocol.Wire;
 
 /// <summary>Writes one element of a list.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public delegate void ElementWriter<in T>(ref WireWriter element, T value);
+internal delegate void ElementWriter<in T>(ref WireWriter element, T value);
 
 /// <summary>Writes the fields of a message body, little-endian, to a buffer writer. <see cref="Complete"/> must come last.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public ref struct WireWriter(IBufferWriter<byte> output)
+internal ref struct WireWriter(IBufferWriter<byte> output)
 {
     private const int ChunkBytes = 256;
     private readonly IBufferWriter<byte> _output = output;

@@ -6,7 +6,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Bench;
 
-public sealed class FleetMeasurementTests
+internal sealed class FleetMeasurementTests
 {
     [Test]
     public async Task A_change_is_delivered_when_each_watcher_has_it_however_often_a_page_repeats_it()

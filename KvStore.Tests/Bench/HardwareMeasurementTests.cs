@@ -6,7 +6,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Bench;
 
-public sealed class HardwareMeasurementTests
+internal sealed class HardwareMeasurementTests
 {
     private static readonly DiskSpeed Disk = new(ReadMs: 1, WriteMs: 2, FlushMs: 0, Iops: 1000, MBps: 100);
 

@@ -5,7 +5,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Bench;
 
-public sealed class RespWireTests
+internal sealed class RespWireTests
 {
     [TestCase("+OK\r\n", nameof(RespKind.SimpleString), 0, null)]
     [TestCase(":2\r\n", nameof(RespKind.Integer), 2, null)]

@@ -9,7 +9,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon;
 
-public sealed partial class PackagingTests
+internal sealed partial class PackagingTests
 {
     private static readonly string Root = SourceFiles.Root;
 

@@ -1,6 +1,6 @@
 using System.Text.RegularExpressions;
+using KvStore.Core.Health;
 using KvStore.Core.Node.Requests.Admin;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 using KvStore.Tests.Daemon.Ctl;
 using KvStore.Tests.Ring;

@@ -11,7 +11,7 @@ using Shouldly;
 namespace KvStore.Tests.Docs;
 
 /// <summary>The pages in docs/reference that come from the code. Each has a written introduction, and generated text below a marker.</summary>
-public sealed class ReferencePageTests
+internal sealed class ReferencePageTests
 {
     private const string Marker = "<!-- The rest of this page is generated: KVD_REWRITE_GOLDEN=1 ./build.sh quick ReferencePage -->\n";
 

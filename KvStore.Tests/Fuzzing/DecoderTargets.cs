@@ -22,7 +22,6 @@ internal static class DecoderTargets
         .. EtcdTargets.All,
         .. HistoryTargets.All,
         .. ClientTargets.All,
-        .. LegacyTargets.All,
-        .. LegacyProtocolTargets.All,
+        .. ConversionTargets.All,
     ];
 }

@@ -14,7 +14,7 @@ namespace KvStore.Tests.Fuzzing;
 /// No decoder is forgotten: whatever by its name and its parameters takes bytes, text or a file apart is named by a target, or here with the
 /// reason why it needs none.
 /// </summary>
-public sealed partial class EntryPointTests
+internal sealed partial class EntryPointTests
 {
     /// <summary>"Type.Method" or "Type" for all of a type.</summary>
     private static readonly Dictionary<string, string> NotFuzzed = new()

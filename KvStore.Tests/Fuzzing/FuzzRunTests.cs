@@ -5,7 +5,7 @@ using Shouldly;
 namespace KvStore.Tests.Fuzzing;
 
 /// <summary>The fuzzer finds each kind of bug: each of these decoders violates one invariant on some invalid input.</summary>
-public sealed class FuzzRunTests
+internal sealed class FuzzRunTests
 {
     private static readonly TimeSpan Budget = TimeSpan.FromSeconds(20);
 

@@ -8,7 +8,7 @@ namespace KvStore.Tests.Fuzzing;
 /// Fuzzes every decoder for its share of <c>KVD_FUZZ_SECONDS</c> (30 for all of them together), from the seed <c>KVD_FUZZ_SEED</c>
 /// (1 if not given; `./build.sh fuzz` draws one); <c>KVD_FUZZ_TARGET</c> names the targets to fuzz, separated by commas, instead of all.
 /// </summary>
-public sealed class FuzzTests
+internal sealed class FuzzTests
 {
     private static readonly double Seconds =
         double.TryParse(Environment.GetEnvironmentVariable("KVD_FUZZ_SECONDS"), CultureInfo.InvariantCulture, out var seconds) ? seconds : 30;

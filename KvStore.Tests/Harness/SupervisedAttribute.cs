@@ -25,10 +25,16 @@ internal sealed class SupervisedAttribute : Attribute, ITestAction
         error.Write(Evidence.Save(result.Test));
     }
 
-    public void BeforeTest(ITest test) => s_watchdogs[test] = new Watchdog(test);
+    public void BeforeTest(ITest test)
+    {
+        s_watchdogs[test] = new Watchdog(test);
+        CpuLedger.WorkFor(test.ClassName);
+    }
 
     public void AfterTest(ITest test)
     {
+        CpuLedger.WorkFor(null);
+        CpuLedger.CollectChildren();
         s_watchdogs.TryRemove(test, out var watchdog);
         watchdog!.Dispose();
         var result = TestExecutionContext.CurrentContext.CurrentResult;

@@ -9,7 +9,7 @@ using Shouldly;
 namespace KvStore.Tests.Io;
 
 /// <summary>The disk is one queue with a latency and a bandwidth. In each round, it serves each writer once.</summary>
-public sealed class BackgroundWritesTests
+internal sealed class BackgroundWritesTests
 {
     private SimScheduler _clock = null!;
     private BackgroundWrites _writes = null!;

@@ -5,7 +5,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Io;
 
-public sealed class EventLoopTests
+internal sealed class EventLoopTests
 {
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(20);
 

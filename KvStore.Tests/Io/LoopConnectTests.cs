@@ -6,7 +6,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Io;
 
-public sealed class LoopConnectTests
+internal sealed class LoopConnectTests
 {
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(20);
 

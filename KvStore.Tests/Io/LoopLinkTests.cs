@@ -11,7 +11,7 @@ namespace KvStore.Tests.Io;
 /// <summary>Tests both kinds of link against a plain socket.</summary>
 [TestFixture(true)]
 [TestFixture(false)]
-public sealed class LoopLinkTests(bool isLocal)
+internal sealed class LoopLinkTests(bool isLocal)
 {
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(20);
 

@@ -6,7 +6,7 @@ using Shouldly;
 namespace KvStore.Tests.Io;
 
 [TestFixture]
-public sealed class OsFileSystemTests
+internal sealed class OsFileSystemTests
 {
     private readonly OsFileSystem _fileSystem = new();
     private string _directory = "";

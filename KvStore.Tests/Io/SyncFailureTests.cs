@@ -15,7 +15,7 @@ namespace KvStore.Tests.Io;
 /// it is proved here with a kernel that refuses, in a process of its own also by a seccomp filter that answers every sync with EIO.
 /// </summary>
 [TestFixture]
-public sealed partial class SyncFailureTests
+internal sealed partial class SyncFailureTests
 {
     private const int Einval = 22;
     private const int Eio = 5;

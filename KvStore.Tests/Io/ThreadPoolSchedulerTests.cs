@@ -5,7 +5,7 @@ using Shouldly;
 namespace KvStore.Tests.Io;
 
 [TestFixture]
-public sealed class ThreadPoolSchedulerTests
+internal sealed class ThreadPoolSchedulerTests
 {
     private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(30);
 

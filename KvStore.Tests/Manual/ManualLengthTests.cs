@@ -5,7 +5,7 @@ using Shouldly;
 namespace KvStore.Tests.Manual;
 
 /// <summary>A guide is one task. Rules and edge cases belong in docs/reference, which has no limit.</summary>
-public sealed class ManualLengthTests
+internal sealed class ManualLengthTests
 {
     private const int WordsOfManual = 27_000;
     private const int WordsOfGuide = 1_000;

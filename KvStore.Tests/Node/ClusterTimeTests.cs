@@ -7,7 +7,7 @@ using Shouldly;
 namespace KvStore.Tests.Node;
 
 /// <summary>Whose clock is believed. Times in ms; the right time is the monotonic clock plus <see cref="Epoch"/>.</summary>
-public sealed class ClusterTimeTests
+internal sealed class ClusterTimeTests
 {
     private const long Epoch = 1_764_000_000_000;
     private const long Hour = 3_600_000;

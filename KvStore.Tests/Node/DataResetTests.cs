@@ -9,7 +9,7 @@ using Shouldly;
 namespace KvStore.Tests.Node;
 
 /// <summary>The previous member's files are an operator's last resort, but must not keep the new member from getting its data.</summary>
-public sealed class DataResetTests
+internal sealed class DataResetTests
 {
     private const string Old = "/data/store/old-n3-000001.sst";
     private const long Spare = 512 << 20;

@@ -5,7 +5,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Node;
 
-public sealed class DowntimeTrackerTests
+internal sealed class DowntimeTrackerTests
 {
     private const long LongOutageMs = 30_000;
     private static readonly NodeId s_n4 = new(4);

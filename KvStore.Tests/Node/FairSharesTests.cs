@@ -4,7 +4,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Node;
 
-public sealed class FairSharesTests
+internal sealed class FairSharesTests
 {
     private const int All = 1_000;
 

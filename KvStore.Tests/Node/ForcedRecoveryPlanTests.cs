@@ -10,7 +10,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Node;
 
-public sealed class ForcedRecoveryPlanTests
+internal sealed class ForcedRecoveryPlanTests
 {
     private static readonly Topology s_four = Topology.Form(1, 16, [.. Enumerable.Range(1, 4).Select(SimCluster.Member)]);
 

@@ -10,7 +10,7 @@ using Shouldly;
 namespace KvStore.Tests.Node;
 
 /// <summary>The nodes for which a partition's GC horizon waits, and their holds. n1, n2 and n3 have the replicas.</summary>
-public sealed class GcHorizonHoldTests
+internal sealed class GcHorizonHoldTests
 {
     private const ulong Now = 1_000;
     private const ulong Timeout = 7;

@@ -10,7 +10,7 @@ using Shouldly;
 namespace KvStore.Tests.Node;
 
 /// <summary>The bytes of a heartbeat, and which heartbeats wake the heartbeat thread.</summary>
-public sealed class HeartbeatTests
+internal sealed class HeartbeatTests
 {
     /// <summary>Their count, and the only one.</summary>
     private const int HoldsSize = 4 + 10;

@@ -6,7 +6,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Node;
 
-public sealed class HybridClockTests
+internal sealed class HybridClockTests
 {
     private const long Epoch = 1_764_000_000_000;
     private static readonly NodeId Self = new(1);

@@ -11,7 +11,7 @@ using Shouldly;
 namespace KvStore.Tests.Node;
 
 /// <summary>What an idempotency id does when its write is applied. The log's time is in the first hour of 1970, and no clock is asked.</summary>
-public sealed class IdempotencyTableTests
+internal sealed class IdempotencyTableTests
 {
     private const ulong MinuteMs = 60_000;
 

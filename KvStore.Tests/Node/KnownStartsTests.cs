@@ -6,7 +6,7 @@ using Shouldly;
 namespace KvStore.Tests.Node;
 
 /// <summary>Which starts prove that a member ran on a stale clone of its data.</summary>
-public sealed class KnownStartsTests
+internal sealed class KnownStartsTests
 {
     private static readonly AdmittedStart s_first = Start(number: 1, recovered: 0, durable: 100);
     private static readonly AdmittedStart s_onImage = Start(number: 2, recovered: 60, durable: 80);

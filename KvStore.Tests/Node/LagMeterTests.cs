@@ -7,7 +7,7 @@ using Shouldly;
 namespace KvStore.Tests.Node;
 
 /// <summary>How long a follower has lagged, as its leader measures it.</summary>
-public sealed class LagMeterTests
+internal sealed class LagMeterTests
 {
     private const long Second = 1_000_000_000;
 

@@ -6,7 +6,7 @@ using Shouldly;
 namespace KvStore.Tests.Node;
 
 /// <summary>Which of two nodes leads if one is preferred. The times are round trip and sync, in ms.</summary>
-public sealed class LeaderFitnessTests
+internal sealed class LeaderFitnessTests
 {
     private const NodeCondition Healthy = NodeCondition.None;
 

@@ -5,7 +5,7 @@ using Shouldly;
 namespace KvStore.Tests.Node;
 
 /// <summary>Which lateness of a node's loops makes it unfit to lead. Intervals of 100 ms.</summary>
-public sealed class LoopLagDetectorTests
+internal sealed class LoopLagDetectorTests
 {
     [TestCase(100, 100, false, Description = "in time")]
     [TestCase(220, 50, false, Description = "a busy host")]

@@ -6,7 +6,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Node;
 
-public sealed class PeerSinkTests
+internal sealed class PeerSinkTests
 {
     private const int MiB = 1 << 20;
 

@@ -8,7 +8,7 @@ namespace KvStore.Tests.Node;
 
 /// <summary>What a node remembers of the logs of the others.</summary>
 [FixtureLifeCycle(LifeCycle.InstancePerTestCase)]
-public sealed class PeerWatermarksTests
+internal sealed class PeerWatermarksTests
 {
     private static readonly NodeId s_peer = new(2);
     private readonly SimDisk _disk = new(1);

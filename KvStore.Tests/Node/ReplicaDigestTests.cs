@@ -8,7 +8,7 @@ using Shouldly;
 namespace KvStore.Tests.Node;
 
 /// <summary>Two replicas have the same digest if and only if they hold the same.</summary>
-public sealed class ReplicaDigestTests
+internal sealed class ReplicaDigestTests
 {
     private const long Expired = 5;
 

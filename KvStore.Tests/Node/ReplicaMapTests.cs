@@ -7,7 +7,7 @@ using Shouldly;
 namespace KvStore.Tests.Node;
 
 /// <summary>The replicas of a node, as its other threads see them.</summary>
-public sealed class ReplicaMapTests
+internal sealed class ReplicaMapTests
 {
     /// <summary>The store of a closed replica is empty. A reader that pinned it would take it for the whole partition.</summary>
     [Test]

@@ -12,7 +12,7 @@ namespace KvStore.Tests.Node;
 
 /// <summary>Reads that wait at a leader for an entry which it does not have yet.</summary>
 [NonParallelizable]
-public sealed class ReplicaReadsTests
+internal sealed class ReplicaReadsTests
 {
     private readonly RaftReady _ready = new();
     private readonly List<(ulong Entry, BarrierVerdict Verdict)> _ended = [];

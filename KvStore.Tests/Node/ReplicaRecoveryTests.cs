@@ -12,7 +12,7 @@ namespace KvStore.Tests.Node;
 
 /// <summary>A restart keeps every entry of a partition's log that this replica may have acknowledged.</summary>
 [NonParallelizable]
-public sealed class ReplicaRecoveryTests
+internal sealed class ReplicaRecoveryTests
 {
     private static readonly ReplicaId Self = new(1);
 

@@ -7,7 +7,7 @@ using Shouldly;
 namespace KvStore.Tests.Node;
 
 /// <summary>Which verdict a write that waits for its index gets.</summary>
-public sealed class ReplicaWritesTests
+internal sealed class ReplicaWritesTests
 {
     [Test]
     public void A_write_of_a_second_leadership_is_not_taken_for_one_of_the_first_that_waits_for_a_later_index()

@@ -1,10 +1,11 @@
 using KvStore.Core.Node.ServiceReports.Runtime;
 using KvStore.Core.Primitives;
+using KvStore.Core.Rollouts;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Services;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Protocol.Messages;
-using KvStore.Tests.Protocol.Services;
+using KvStore.Tests.Rollouts;
 using KvStore.Tests.Simulation;
 using NUnit.Framework;
 using Shouldly;
@@ -94,7 +95,7 @@ internal sealed class ServiceReportTests
         var report = Reports.Of(1, "a/");
         report = report with { Reason = new string('x', ServiceReport.MaxBytes - Bytes(report).Length) };
         cluster.Send(1, FrameType.ServiceReport, Bytes(report)).Error.ShouldBeNull();
-        var next = report with { Sequence = 2, Reason = "" };
+        var next = report.Next(default) with { Reason = "" };
         byte[][] wrong =
         [
             Bytes(next with { Reason = $"{report.Reason}x" }), Bytes(next)[..^1], [.. Bytes(next), 0], [],
@@ -102,9 +103,19 @@ internal sealed class ServiceReportTests
             Bytes(next with { TimeMs = -1 }), Bytes(next with { Sources = [(new([], IsKey: true), default)] }),
         ];
         foreach (var body in wrong) cluster.Send(1, FrameType.ServiceReport, body).Error!.Code.ShouldBe(KvError.InvalidRequest);
-        List(cluster, 2).Reports.Single().Report.Sequence.ShouldBe(1UL);
+        List(cluster, 2).Reports.Single().Report.Sequence.ShouldBe(report.Sequence);
 
         static byte[] Bytes(ServiceReport report) => RandomMessages.Bytes(report.Encode);
+    }
+
+    [Test]
+    public void A_report_without_marks_is_refused_and_fails_a_wait()
+    {
+        using var cluster = new SimCluster(seed: 1, 3, 16, SimCluster.SmallOptions).Led(16 * SecondNs);
+        cluster.Send(1, FrameType.ServiceReport, Reports.Of(1, "a/").Encode).Error.ShouldBeNull();
+        cluster.Send(1, FrameType.ServiceReport, (Reports.Of(2, "a/") with { Sequence = 1 }).Encode)
+            .Error!.Code.ShouldBe(KvError.UnsupportedVersion);
+        new RolloutJudge(new([])).Judge(List(cluster, 2)).Problems.ShouldBe([RolloutProblem.ReportsDropped]);
     }
 
     [Test]
@@ -114,7 +125,8 @@ internal sealed class ServiceReportTests
         Add(table, "shop", Reports.Of(1, "m/")).ShouldBeTrue();
         var kept = Enumerable.Range(1, 20_000).Count(id => Add(table, "flood", Reports.Of(id, $"{"az"[id % 2]}/{id}")));
         kept.ShouldBeInRange(12_000, 16_000);
-        Add(table, "flood", Reports.Of(1, "z/1") with { Sequence = 2, Reason = new string('x', 300) }).ShouldBeTrue();
+        Add(table, "flood", Reports.Of(1, "z/1").Next(default) with { Reason = new string('x', 300) })
+            .ShouldBeTrue();
         Add(table, "shop", Reports.Of(2, "m/")).ShouldBeTrue();
 
         table.TakeBatch().CountBy(received => received.Token)

@@ -4,7 +4,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Node;
 
-public sealed class SlowSyncsTests
+internal sealed class SlowSyncsTests
 {
     [TestCase(0.1, 15, 4, 3, false)]
     [TestCase(0.1, 30, 4, 3, true)]

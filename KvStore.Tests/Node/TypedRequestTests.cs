@@ -12,7 +12,7 @@ namespace KvStore.Tests.Node;
 
 /// <summary>The coordinator serves typed requests from any listener. These tests use no protocol at all.</summary>
 [NonParallelizable]
-public sealed class TypedRequestTests
+internal sealed class TypedRequestTests
 {
     private static readonly byte[] s_key = "user/42"u8.ToArray();
 

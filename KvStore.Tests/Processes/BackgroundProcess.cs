@@ -106,6 +106,7 @@ internal sealed class BackgroundProcess : ITestProcess, IDisposable
         _lastStatus = Status();
         _process.Kill(entireProcessTree: true);
         _process.WaitForExit();
+        CpuLedger.CollectChildren();
         _process.Dispose();
     }
 

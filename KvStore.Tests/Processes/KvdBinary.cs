@@ -29,6 +29,9 @@ internal static class KvdBinary
         {
             var port = MinPort + (int)((uint)Interlocked.Increment(ref _ports) % (MaxPort - MinPort));
 
+            // Recorded nodes need these ports.
+            if (port - Releases.RecordedCluster.FirstReleasePort is >= 0 and < 50) continue;
+
             // The probe only binds. If it listened, a child that another test has just forked would keep the port busy until its exec.
             using var probe = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
             try

@@ -160,6 +160,7 @@ internal sealed class KvdProcess : ITestProcess, IDisposable
     {
         if (!_process!.WaitForExit(Eventually.Deadline)) throw new TimeoutException($"{Name} has not exited");
         _process.WaitForExit();
+        CpuLedger.CollectChildren();
         return ExitCode;
     }
 
@@ -194,6 +195,7 @@ internal sealed class KvdProcess : ITestProcess, IDisposable
         if (_process is not { HasExited: false } process) return;
         BackgroundProcess.Signal(process.Id, number);
         if (number == 9) process.WaitForExit();
+        CpuLedger.CollectChildren();
 
         // The other threads keep running until the main thread has got a processor, and has taken the signal.
         if (number == BackgroundProcess.SigStop)

@@ -32,7 +32,7 @@ internal sealed class NewerRelease : IDisposable
     /// <summary>The edits that turn these sources into the newer release.</summary>
     public static readonly PlantedEdit[] Edits =
     [
-        new("KvStore.Protocol/Messages/FeatureLevel.cs", RowOf(FeatureLevel.Newest), RowOf(FeatureLevel.Newest) + RowOf(Level)),
+        new("KvStore.Protocol/Messages/FeatureLevel.cs", NewestAs(FeatureLevel.Newest), NewestAs(Level)),
 
         // Writes use another kind of log entry.
         new("KvStore.Core/Node/Replicas/Replica.cs", ProposeWrite,
@@ -75,5 +75,5 @@ internal sealed class NewerRelease : IDisposable
 
     public void Dispose() => _sources.Dispose();
 
-    private static string RowOf(FeatureLevel level) => $"new({level.Number}, \"{level.Release}\"),";
+    private static string NewestAs(FeatureLevel level) => $"Newest {{ get; }} = Of({level.Number});";
 }

@@ -62,6 +62,7 @@ internal sealed class ProcessRunner(string program, params string[] arguments)
         {
             if (!process.WaitForExit(Timeout) || !text.Wait(Timeout))
                 throw new TimeoutException($"not within {Timeout}");
+            Harness.CpuLedger.CollectChildren();
             return new ProcessResult(process.ExitCode, text.Result.StandardOutput, text.Result.StandardError);
         }
         catch (Exception failure) when (failure is TimeoutException or ThreadInterruptedException)

@@ -34,7 +34,7 @@ internal sealed record ReplicaContents(long Records, string Hash)
         try
         {
             await using var client = await KvClient.ConnectAsync(new KvClientOptions { Endpoints = [endpoint], CoordinatorOnly = true });
-            var node = (await client.StatusAsync(endpoint)).Node;
+            var node = (await client.Admin.StatusAsync(endpoint)).Node;
             using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
             var records = 0L;
             await foreach (var page in client.ScanAsync(new ScanRequest { Consistency = ReadConsistency.Nearest, LimitBytes = 4 << 20 }))

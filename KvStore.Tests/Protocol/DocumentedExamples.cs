@@ -1,7 +1,7 @@
 using System.Buffers;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
-using KvStore.Tests.Protocol.Snapshots;
+using KvStore.Tests.SnapshotFiles;
 
 namespace KvStore.Tests.Protocol;
 
@@ -160,7 +160,7 @@ internal static class DocumentedExamples
         }.Encode),
         ["export"] = Frame(FrameType.Export, 10, new ExportRequest(208).Encode),
         ["export-reply"] = Frame(FrameType.ExportReply, 10, output =>
-            new ExportReply(1, 5, true, 7, 318, SnapshotFiles.Records((Key, "v"u8.ToArray(), 1764000000123, 0))).Encode(output)),
+            new ExportReply(1, 5, true, 7, 318, SampleSnapshots.Records((Key, "v"u8.ToArray(), 1764000000123, 0))).Encode(output)),
         ["explain"] = Frame(FrameType.Explain, 8, new ExplainRequest(Key).Encode),
         ["explain-reply"] = Frame(FrameType.ExplainReply, 8, new ExplainReply
         {

@@ -9,7 +9,7 @@ using Shouldly;
 namespace KvStore.Tests.Protocol;
 
 /// <summary>docs/reference/protocol.md against the code: its examples byte by byte, its numbers one by one.</summary>
-public sealed partial class ProtocolDocumentTests
+internal sealed partial class ProtocolDocumentTests
 {
     private static readonly string Text = File.ReadAllText(Path.Combine(SourceFiles.Root, "docs/reference/protocol.md"));
 

@@ -4,7 +4,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Raft;
 
-public sealed class PreVoteLivenessTests
+internal sealed class PreVoteLivenessTests
 {
     /// <summary>
     /// Replica 3 is down. Replica 1 has the longer log, has won its pre-vote, and waits 30 ms for replica 3. On a busy node, the next pre-vote of replica 2

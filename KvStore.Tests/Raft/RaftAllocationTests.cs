@@ -7,7 +7,7 @@ namespace KvStore.Tests.Raft;
 
 /// <summary>Once its buffers have grown, a group proposes, replicates, acknowledges, commits and reads without allocating.</summary>
 [NonParallelizable]
-public sealed class RaftAllocationTests
+internal sealed class RaftAllocationTests
 {
     private readonly RaftReady _ready = new();
     private readonly EntryMeta[] _entries = new EntryMeta[64];

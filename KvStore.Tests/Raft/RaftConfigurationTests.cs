@@ -8,7 +8,7 @@ using Shouldly;
 namespace KvStore.Tests.Raft;
 
 /// <summary>Configurations as values, as bytes, and as steps whose majorities always meet.</summary>
-public sealed class RaftConfigurationTests
+internal sealed class RaftConfigurationTests
 {
     private static readonly Gen<Member> AnyMember =
         Gen.Select(Gen.UShort[1, 9], Gen.ULong, Gen.ULong[1, 30])

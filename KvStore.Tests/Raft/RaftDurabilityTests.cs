@@ -6,7 +6,7 @@ using Shouldly;
 namespace KvStore.Tests.Raft;
 
 /// <summary>A replica acknowledges nothing before it is durable, and a durability notice covers only what it names.</summary>
-public sealed class RaftDurabilityTests
+internal sealed class RaftDurabilityTests
 {
     private static readonly ReplicaId Self = new(1);
 

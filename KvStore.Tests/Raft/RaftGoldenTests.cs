@@ -3,7 +3,7 @@ using NUnit.Framework;
 namespace KvStore.Tests.Raft;
 
 /// <summary>Stories of whole groups as golden scripts; <see cref="RaftScript"/> lists the commands.</summary>
-public sealed class RaftGoldenTests
+internal sealed class RaftGoldenTests
 {
     [TestCaseSource(nameof(Scripts))]
     public void Script(string name) => GoldenScript.Check("raft", name, () => new RaftScript().Run);

@@ -6,7 +6,7 @@ using Shouldly;
 namespace KvStore.Tests.Raft;
 
 /// <summary>The log's metadata against a plain list, under random appends, cuts and compactions.</summary>
-public sealed class RaftLogTests
+internal sealed class RaftLogTests
 {
     [Test]
     public void Equals_a_plain_list([Range(1, 50)] int seed)

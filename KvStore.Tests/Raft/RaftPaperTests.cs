@@ -6,7 +6,7 @@ using Shouldly;
 namespace KvStore.Tests.Raft;
 
 /// <summary>What the Raft paper and Ongaro's thesis promise, section by section. Figure 8 and others are golden scripts.</summary>
-public sealed class RaftPaperTests
+internal sealed class RaftPaperTests
 {
     private RaftScript _group = new();
 

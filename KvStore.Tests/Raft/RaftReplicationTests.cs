@@ -6,7 +6,7 @@ using Shouldly;
 namespace KvStore.Tests.Raft;
 
 /// <summary>Tests replication, silent followers, invalid messages and edge cases of membership changes.</summary>
-public sealed class RaftReplicationTests
+internal sealed class RaftReplicationTests
 {
     private RaftScript _group = new();
 

@@ -4,7 +4,7 @@ using Shouldly;
 namespace KvStore.Tests.Raft;
 
 /// <summary>Random runs from seeds; a failure names the seed. KVD_RAFT_SEEDS sets how many of each kind (default 150).</summary>
-public sealed class RaftSimulationTests
+internal sealed class RaftSimulationTests
 {
     private static int Seeds => int.TryParse(Environment.GetEnvironmentVariable("KVD_RAFT_SEEDS"), out var seeds) ? seeds : 150;
 

@@ -1,5 +1,5 @@
 using KvStore.Core.Io;
-using KvStore.Daemon.Commands.Legacy;
+using KvStore.Daemon.Commands;
 using KvStore.Tests.Processes;
 using KvStore.Tests.Processes.Tools;
 using NUnit.Framework;

@@ -1,12 +1,13 @@
 using System.Buffers;
 using System.Buffers.Binary;
 using System.Text;
-using KvStore.Core.Legacy;
+using KvStore.Core.Conversion;
 using KvStore.Core.Primitives;
+using KvStore.Core.SnapshotFiles;
 using KvStore.Core.Storage;
 using KvStore.Core.Storage.Manifest;
 using KvStore.Core.Storage.Wal;
-using KvStore.Protocol.Snapshots;
+using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Simulation;
 

@@ -1,4 +1,4 @@
-using KvStore.Core.Legacy;
+using KvStore.Core.Conversion;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
 using KvStore.Tests.Simulation;

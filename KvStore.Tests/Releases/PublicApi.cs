@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Globalization;
 using System.Reflection;
 using System.Runtime.CompilerServices;
@@ -10,14 +9,9 @@ internal static class PublicApi
 {
     private const BindingFlags Declared = BindingFlags.Public | BindingFlags.Instance | BindingFlags.Static | BindingFlags.DeclaredOnly;
 
-    /// <summary>Lists only what an editor offers: nothing that is marked <c>EditorBrowsable(Never)</c>, or lies in such a type.</summary>
-    public static IEnumerable<string> VisibleOf(Assembly assembly) => assembly.GetExportedTypes()
-        .Where(type => !type.Name.Contains('<') && IsVisible(type))
+    public static IEnumerable<string> Of(Assembly assembly) => assembly.GetExportedTypes()
+        .Where(type => !type.Name.Contains('<'))
         .SelectMany(LinesOfType).Distinct().Order(StringComparer.Ordinal);
-
-    public static bool IsVisible(MemberInfo member) =>
-        member.GetCustomAttribute<EditorBrowsableAttribute>()?.State != EditorBrowsableState.Never
-        && (member.DeclaringType is not { } outer || IsVisible(outer));
 
     private static IEnumerable<string> LinesOfType(Type type)
     {
@@ -25,7 +19,7 @@ internal static class PublicApi
         var name = type.FullName!.Split('.', 3)[^1];
         yield return $"{name} is {(type.IsEnum ? "enum" : type.IsValueType ? "struct" : type.IsInterface ? "interface" : "class")}";
         foreach (var implemented in type.GetInterfaces().Where(_ => !type.IsEnum)) yield return $"{name} implements {NameOf(implemented)}";
-        var members = type.GetMembers(Declared).Where(member => !IsGeneratedForRecord(member) && IsVisible(member));
+        var members = type.GetMembers(Declared).Where(member => !IsGeneratedForRecord(member));
         foreach (var member in members)
             foreach (var line in LinesOf(member)) yield return $"{name}: {line}";
     }

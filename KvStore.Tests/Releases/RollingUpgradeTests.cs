@@ -1,3 +1,4 @@
+using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Tests.Processes;
 using NUnit.Framework;
@@ -65,6 +66,45 @@ internal sealed class RollingUpgradeTests
         cluster.Restart(cluster["n3"], released.Program);
         cluster.WaitUntilWritable();
         await ReplicaContents.EqualOnAll(cluster, TimeSpan.FromSeconds(30));
+    }
+
+    [Test]
+    public async Task A_cluster_that_was_never_finalized_since_level_2_is_upgraded_and_downgraded_under_load()
+    {
+        var released = new ReleaseBuild();
+        using var cluster = new RecordedCluster(Release.Newest, "level-2");
+        foreach (var node in cluster.Nodes) node.Program = released.Program;
+        KvdProcess.Start(cluster.Nodes);
+        cluster.Run("cluster", "status");
+
+        await using var client = await KvClient.ConnectAsync(string.Join(',', cluster.Nodes.Select(n => n.Endpoint)));
+        using var stop = new CancellationTokenSource();
+        var added = 0;
+        var load = Task.Run(async () =>
+        {
+            var patient = new WriteOptions { Timeout = Eventually.Deadline };
+            for (; !stop.IsCancellationRequested; added++) await client.AddAsync("load", 1, patient);
+        });
+        foreach (var program in (string[])[KvdBinary.Path, released.Program, KvdBinary.Path])
+        {
+            foreach (var node in cluster.Nodes)
+            {
+                node.Stop();
+                node.Program = program;
+                node.Start();
+                cluster.Run("cluster", "status");
+                var before = added;
+                await Eventually.HoldsAsync(() => load.IsCompleted || added > before + 10);
+                if (node == cluster.Nodes[1]) cluster.Run("repair").Out.ShouldStartWith("All replicas");
+            }
+        }
+
+        await stop.CancelAsync();
+        await load;
+        cluster.Run("get", "load").Out.ShouldBe($"{added}\n");
+        cluster.Run("delete", "load");
+        cluster.Run("cluster", "finalize-upgrade");
+        foreach (var node in cluster.Nodes) RecordedCluster.AwaitRecords(node, "--nearest", cluster.Release.Committed);
     }
 
     /// <summary>The node that is asked, and each primary, may be of either release.</summary>

@@ -1,6 +1,4 @@
-using System.Text;
 using System.Text.Json;
-using KvStore.Core.Storage;
 using KvStore.Daemon.Backup;
 using KvStore.Tests.Chaos.Nodes;
 using KvStore.Tests.Processes;
@@ -18,48 +16,28 @@ internal sealed class StoredDataTests
     [TestCaseSource(typeof(Release), nameof(Release.Compatible))]
     public async Task A_cluster_starts_on_the_directories_of_a_release(string commit)
     {
-        using var release = new Release(commit);
+        using var cluster = new RecordedCluster(commit, isCopy: true);
+        var (release, nodes) = (cluster.Release, cluster.Nodes);
+        foreach (var node in nodes)
+            StorageCommandTests.Kvd("storage", "verify", node.DataDirectory).ExitCode.ShouldBe(0);
 
-        // A cluster with tokens also has its addresses in the log, so it keeps the ports of record.sh.
-        var hasTokens = Release.WithListeners.Contains(commit);
-        KvdProcess[] nodes =
-        [
-            .. Enumerable.Range(1, 3).Select(number => new KvdProcess($"n{number}", release.Root)
-            {
-                Port = hasTokens ? 17_400 + (10 * number) : KvdBinary.FreePort(),
-            }),
-        ];
-        try
+        var etcd = $"127.0.0.1:{KvdBinary.FreePort()}";
+        foreach (var node in nodes) node.Start(node == nodes[0] ? ["--etcd", etcd] : []);
+
+        // Each node scans its own replicas, so the lagging one must catch up, and the fast write must reach the others.
+        var expected = release.Acknowledged;
+        foreach (var node in nodes)
         {
-            foreach (var node in nodes)
-            {
-                StorageCommandTests.Kvd("storage", "verify", node.DataDirectory).ExitCode.ShouldBe(0);
-                if (!hasTokens) MovePorts(Path.Combine(node.DataDirectory, "cluster"), nodes);
-            }
-
-            var etcd = $"127.0.0.1:{KvdBinary.FreePort()}";
-            foreach (var node in nodes) node.Start(node == nodes[0] ? ["--etcd", etcd] : []);
-
-            // Each node scans its own replicas, so the lagging one must catch up, and the fast write must reach the others.
-            var expected = release.Acknowledged;
-            foreach (var node in nodes)
-            {
-                Eventually.Holds(() => Kvctl.Run(node.Endpoint, "scan", "--nearest", "--json"), scan =>
-                    scan.ExitCode == 0 && StoredValue.Parse(scan.Out).SequenceEqual(expected));
-                (await node.MetricAsync("kvd_corruptions_total")).ShouldBe(0);
-            }
-
-            KvdCluster.Retry(() => nodes[2].Endpoint, "put", "new", "value", "--strong");
-            if (Release.WithHistories.Contains(commit)) CheckHistory(release.PathOf("key-history.json"), "versioned/", nodes[2]);
-            if (Release.WithSites.Contains(commit)) CheckHistory(release.PathOf("manual-history.json"), "manual/", nodes[2]);
-            if (hasTokens) await CheckTokensLeasesAndHistoryAsync(release, nodes[0], etcd);
-            if (Release.WithUndo.Contains(commit)) CheckReadPrefixesAndUndo(release, nodes[0]);
+            Eventually.Holds(() => Kvctl.Run(node.Endpoint, "scan", "--nearest", "--json"), scan =>
+                scan.ExitCode == 0 && StoredValue.Parse(scan.Out).SequenceEqual(expected));
+            (await node.MetricAsync("kvd_corruptions_total")).ShouldBe(0);
         }
-        finally
-        {
-            foreach (var node in nodes) await TestContext.Out.WriteLineAsync($"--- {node.Name}\n{node.Log}");
-            foreach (var node in nodes) node.Dispose();
-        }
+
+        KvdCluster.Retry(() => nodes[2].Endpoint, "put", "new", "value", "--strong");
+        if (Release.WithHistories.Contains(commit)) CheckHistory(release.PathOf("key-history.json"), "versioned/", nodes[2]);
+        if (Release.WithSites.Contains(commit)) CheckHistory(release.PathOf("manual-history.json"), "manual/", nodes[2]);
+        if (Release.WithListeners.Contains(commit)) await CheckTokensLeasesAndHistoryAsync(release, nodes[0], etcd);
+        if (Release.WithUndo.Contains(commit)) CheckReadPrefixesAndUndo(release, nodes[0]);
     }
 
     [TestCaseSource(typeof(Release), nameof(Release.All))]
@@ -201,22 +179,5 @@ internal sealed class StoredDataTests
             using var response = await http.PostAsync(new Uri($"http://{etcd}/v3/{path}"), new StringContent(json));
             return (await response.Content.ReadAsStringAsync()).Replace(" ", "", StringComparison.Ordinal);
         }
-    }
-
-    /// <summary>Replaces the recorded ports by those of this test, which have five digits too. All other bytes stay as the release wrote them.</summary>
-    private static void MovePorts(string clusterFile, KvdProcess[] nodes)
-    {
-        const int documentOffset = 48;
-        var file = File.ReadAllBytes(clusterFile);
-        var document = file[documentOffset..^8];
-        var rest = document.AsSpan();
-        foreach (var node in nodes)
-        {
-            rest = rest[rest.IndexOf("127.0.0.1:"u8)..];
-            rest = rest[Encoding.ASCII.GetBytes(node.Endpoint, rest)..];
-        }
-
-        SmallFile.Seal(document).CopyTo(file, documentOffset);
-        File.WriteAllBytes(clusterFile, SmallFile.Seal(file));
     }
 }

@@ -5,7 +5,6 @@ using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Daemon.Listeners;
-using KvStore.Tests.Fuzzing.Targets;
 using KvStore.Tests.Processes;
 using KvStore.Tests.Protocol.Client;
 using NUnit.Framework;
@@ -58,7 +57,7 @@ internal sealed class StoredServicesTests
     public async Task Kvctl_reads_the_reply_of_a_release(string commit)
     {
         StartNodes(commit);
-        var reply = LegacyFrames.Open(Frames(commit, "reply").Single(), FrameChecksum.Crc32C).Body;
+        var reply = BodyOf(Frames(commit, "reply").Single());
         await using var client = await KvClient.ConnectAsync(_nodes[0].LocalSocket);
         var topology = await client.Admin.TopologyAsync();
         await using var first = StubOf(topology.Members[0]);
@@ -195,5 +194,13 @@ internal sealed class StoredServicesTests
         KvdProcess.Start(_nodes);
         foreach (var node in _nodes)
             Eventually.Holds(() => Kvctl.Run(node.LocalSocket, "cluster", "status", "--json"), KvdCluster.IsWritable);
+    }
+
+    private static byte[] BodyOf(byte[] whole)
+    {
+        var bytes = new ReadOnlySequence<byte>(whole);
+        FrameReader.TryRead(ref bytes, Limits.FrameBytes, out var frame).ShouldBeTrue();
+        using var body = FrameBody.Open(frame);
+        return body.Span.ToArray();
     }
 }

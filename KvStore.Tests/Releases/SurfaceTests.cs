@@ -94,13 +94,8 @@ internal sealed class SurfaceTests
     }
 
     [Test]
-    public void The_hidden_options_of_kvd_work()
-    {
-        StorageCommandTests.Kvd("--version").ShouldBe(new ProcessResult(0, $"{KvStore.Daemon.BuildInfo.Version}\n", ""));
-        var help = StorageCommandTests.Kvd("run", "--help");
-        StorageCommandTests.Kvd("run", "-?").ShouldBe(help);
-        help.Out.ShouldNotContain("-?");
-    }
+    public void The_option_for_the_version_works() =>
+        StorageCommandTests.Kvd("--version").ShouldBe(StorageCommandTests.Kvd("version"));
 
     private static IEnumerable<string> Lost(string kind, HashSet<string> today)
     {

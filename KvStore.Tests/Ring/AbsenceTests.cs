@@ -235,14 +235,13 @@ internal sealed class AbsenceTests
         cluster.Absent.ShouldBe("n4");
     }
 
-    [TestCase("aaab", 4, true)]
-    [TestCase("aabc", 4, true)]
-    [TestCase("aaab", 3, true)]
-    [TestCase("aabb", 4, false)]
-    [TestCase("abcd", 4, false)]
-    public void Only_an_operator_removes_the_last_node_of_a_zone_that_is_needed(string zones, byte level, bool stays)
+    [TestCase("aaab", true)]
+    [TestCase("aabc", true)]
+    [TestCase("aabb", false)]
+    [TestCase("abcd", false)]
+    public void Only_an_operator_removes_the_last_node_of_a_zone_that_is_needed(string zones, bool stays)
     {
-        var cluster = SettledCluster.Of(zones, level: FeatureLevel.Of(level));
+        var cluster = SettledCluster.Of(zones);
         cluster.Stop("n4");
         cluster.Pass(Timeout);
         cluster.Pass(cluster.View.TombstoneMs);

@@ -6,7 +6,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Ring;
 
-public sealed class ChangeTests
+internal sealed class ChangeTests
 {
     private const int Partitions = 64;
     private static readonly ClusterView AllIsWell = new() { NowMs = 1_000 };

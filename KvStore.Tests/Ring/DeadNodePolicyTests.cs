@@ -6,8 +6,8 @@ using Shouldly;
 
 namespace KvStore.Tests.Ring;
 
-/// <summary>Below feature level 4, a rebuild removes the member. <see cref="AbsenceTests"/> has the newer rules.</summary>
-public sealed class DeadNodePolicyTests
+/// <summary>When a rebuild begins, and how a removal is cancelled. <see cref="AbsenceTests"/> has the rest.</summary>
+internal sealed class DeadNodePolicyTests
 {
     private const ulong Timeout = 1_000;
     private const ulong Now = 1_000_000;
@@ -19,7 +19,7 @@ public sealed class DeadNodePolicyTests
     {
         var four = Form(4);
         Next(four, Timeout - 1).ShouldBeNull();
-        Next(four, Timeout).ShouldBe(new ChangeRequest.Retire("n2"));
+        Next(four, Timeout).ShouldBeOfType<ChangeRequest.Rebuild>().Nodes.ShouldBe(["n2"]);
         DeadNodePolicy.Next(four, s_n2IsAway, Away(Timeout), timeoutMs: 0).ShouldBeNull("it is switched off");
         Next(Form(3), Timeout).ShouldBeNull("no node is left to take them");
         Next(Change.Apply(four, new ChangeRequest.Pause(), s_n2IsAway).Topology, Timeout).ShouldBeNull("an operator wants no moves now");
@@ -54,7 +54,8 @@ public sealed class DeadNodePolicyTests
         var retired = Change.Apply(Form(4), new ChangeRequest.Retire("n2"), s_n2IsAway);
         var cancelled = Change.Apply(retired.Topology, new ChangeRequest.Cancel(retired.Operation!.Id), s_n2IsAway).Topology;
         Next(cancelled, Timeout * 5).ShouldBeNull();
-        DeadNodePolicy.Next(cancelled, s_n2IsAway with { NowMs = Now + Timeout }, Away(Timeout * 6), Timeout).ShouldBe(new ChangeRequest.Retire("n2"));
+        DeadNodePolicy.Next(cancelled, s_n2IsAway with { NowMs = Now + Timeout }, Away(Timeout * 6), Timeout)
+            .ShouldBeOfType<ChangeRequest.Rebuild>().Nodes.ShouldBe(["n2"]);
     }
 
     private static ChangeRequest? Next(Topology topology, ulong awayMs) => DeadNodePolicy.Next(topology, s_n2IsAway, Away(awayMs), Timeout);
@@ -62,6 +63,5 @@ public sealed class DeadNodePolicyTests
     private static Dictionary<NodeId, ulong> Away(params ulong[] n2) => n2.ToDictionary(_ => s_n2);
 
     private static Topology Form(int members) => Topology.Form(1, 16, [.. Enumerable.Range(1, members).Select(i =>
-        new ClusterMember { Id = new NodeId((ushort)i), Name = $"n{i}", Address = $"n{i}:7400", Incarnation = (ulong)i })],
-        level: FeatureLevel.Of(3));
+        new ClusterMember { Id = new NodeId((ushort)i), Name = $"n{i}", Address = $"n{i}:7400", Incarnation = (ulong)i })]);
 }

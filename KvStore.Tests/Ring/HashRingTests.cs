@@ -5,7 +5,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Ring;
 
-public sealed class HashRingTests
+internal sealed class HashRingTests
 {
     [Test]
     public void A_position_is_the_hash_of_node_and_number()

@@ -7,7 +7,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Ring;
 
-public sealed class PlacementTests
+internal sealed class PlacementTests
 {
     /// <summary>3 to 50 nodes, weights 1 to 4, 1 to 6 zones, P from 20 per node upwards.</summary>
     private static readonly Gen<(ClusterMember[] Members, int Partitions)> AnyCluster =

@@ -1,13 +1,14 @@
 using KvStore.Core.Primitives;
 using KvStore.Core.Ring;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
 using NUnit.Framework;
 using Shouldly;
 
 namespace KvStore.Tests.Ring;
 
 /// <summary>An operator can change a token only after seeing its current state.</summary>
-public sealed class TokenChangeTests
+internal sealed class TokenChangeTests
 {
     private static readonly AccessToken s_shop = new("shop", AccessRole.Write) { Hash = AccessToken.HashOf([1]) };
     private static readonly AccessToken s_narrow =
@@ -85,12 +86,11 @@ public sealed class TokenChangeTests
         Refuses(s_narrow with { ReadPrefixes = ["state/a"u8.ToArray()] }, "could still write");
         Refuses(s_narrow with { Prefixes = [.. Enumerable.Repeat(s_narrow.Prefixes[0], 16)] }, "at most 16");
         Refuses(s_narrow with { Role = AccessRole.Backup }, "cannot have a prefix");
-        Refuses(s_narrow, "need feature level 5", FeatureLevel.Of(4));
 
-        static void Refuses(AccessToken token, string reason, FeatureLevel? level = null)
+        static void Refuses(AccessToken token, string reason)
         {
-            RefusalOf(() => With(token, level)).ShouldContain(reason);
-            RefusalOf(() => Update(With(s_shop, level), token)).ShouldContain(reason);
+            RefusalOf(() => With(token)).ShouldContain(reason);
+            RefusalOf(() => Update(With(s_shop), token)).ShouldContain(reason);
         }
     }
 

@@ -7,7 +7,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Ring;
 
-public sealed class TopologyTests
+internal sealed class TopologyTests
 {
     private static readonly UInt128 ClusterId = new(0x0123456789ABCDEF, 0xFEDCBA9876543210);
 
@@ -41,13 +41,25 @@ public sealed class TopologyTests
     [Test]
     public void The_format_is_pinned()
     {
-        var text = Convert.ToHexString(Topology.Form(ClusterId, 16, Clusters.Of(3), level: FeatureLevel.First).Encode());
+        var text = Convert.ToHexString(Topology.Form(ClusterId, 16, Clusters.Of(3), level: FeatureLevel.Of(7)).Encode());
         text.ShouldStartWith("4B565450" + "0110000000" + "1032547698BADCFEEFCDAB8967452301" + "0208000000" + "0100000000000000" + "0304000000" + "10000000"
             + "045A000000" + "01000101" + "0110000000000000" + "026E31" + "0D" + Convert.ToHexString("10.0.0.1:7400"u8) + "00" + "02000101");
-        text[^(2 * (5 + 96 + 7 + 8))..].ShouldStartWith("0560000000");
+        text[^(2 * (5 + 96 + 14 + 7 + 8))..].ShouldStartWith("0560000000");
         text[^(2 * (7 + 8))..].ShouldStartWith("0802000000" + "0400");
-        Convert.ToHexString(Topology.Form(ClusterId, 16, Clusters.Of(3), level: FeatureLevel.Of(2)).Encode())
-            .ShouldContain("0709000000" + "02" + "0300" + Convert.ToHexString("0.2"u8) + "02" + "0000");
+        text.ShouldContain("0709000000" + "07" + "0300" + Convert.ToHexString("0.7"u8) + "07" + "0000");
+    }
+
+    [Test]
+    public void A_level_below_the_floor_is_raised_and_marked_until_the_next_version([Range(1, 8)] int level)
+    {
+        var stored = Topology.Form(ClusterId, 16, Clusters.Of(3), level: FeatureLevel.Of((byte)level));
+        var read = Topology.Decode(stored.Encode());
+        (read.Level, read.IsRaised).ShouldBe((FeatureLevel.Of((byte)Math.Max(level, 7)), level < 7));
+        var fenced = Topology.Decode(read.Encode());
+        (fenced.Level, fenced.IsRaised, fenced.Version).ShouldBe((read.Level, read.IsRaised, stored.Version));
+
+        var next = Topology.Decode(Change.Finish(fenced, new ClusterView { NowMs = 1 }).Encode());
+        (next.Level, next.IsRaised, next.Version).ShouldBe((read.Level, false, stored.Version + (level < 7 ? 1u : 0)));
     }
 
     /// <summary>Whatever else is in the topology then, an older release names the one to install.</summary>
@@ -55,7 +67,7 @@ public sealed class TopologyTests
     public void A_newer_feature_level_says_which_release_it_needs()
     {
         var three = Topology.Form(ClusterId, 16, Clusters.Of(3));
-        var trial = three.Next(three.Members, level: FeatureLevel.First with { Trial = 2, TrialHours = 30 });
+        var trial = three.Next(three.Members, level: FeatureLevel.Floor with { Trial = 8, TrialHours = 30 });
         Topology.Decode(trial.Encode()).Level.ShouldBe(trial.Level);
         var raised = three.Next(three.Members, level: new FeatureLevel(200, "9.9")).Encode();
         var needed = Should.Throw<TopologyException>(() => Topology.Decode(Sealed([.. raised[..^8], 13, 1, 0, 0, 0, 5])));
@@ -68,7 +80,7 @@ public sealed class TopologyTests
     public void Fields_of_later_releases_are_kept_or_refused()
     {
         var plain = Topology.Form(ClusterId, 16, Clusters.Of(3)).Encode();
-        var later = Sealed([.. plain[..^8], 128, 2, 0, 0, 0, 7, 7, 200, 0, 0, 0, 0]);
+        var later = Sealed([.. plain[..^8], 129, 2, 0, 0, 0, 7, 7, 200, 0, 0, 0, 0]);
         Topology.Decode(later).Encode().ShouldBe(later);
         var needed = Should.Throw<TopologyException>(() => Topology.Decode(Sealed([.. plain[..^8], 13, 1, 0, 0, 0, 5])));
         needed.IsOfNewerRelease.ShouldBeTrue();

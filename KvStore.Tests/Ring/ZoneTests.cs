@@ -89,17 +89,6 @@ internal sealed class ZoneTests
             .Message.ShouldContain(expected);
 
     [Test]
-    public void Below_level_4_the_topology_gets_no_new_field()
-    {
-        var cluster = SettledCluster.Of("abcabc", level: FeatureLevel.Of(3));
-        Should.Throw<ChangeRefusedException>(() => cluster.Apply(Prefer("a"))).Message.ShouldContain("finalize-upgrade");
-        Should.Throw<ChangeRefusedException>(() => cluster.Apply(new ChangeRequest.Rebuild([]))).Message.ShouldContain("finalize-upgrade");
-        cluster.Begin(new ChangeRequest.Rebalance([("n1", 2)])).Operation!.Before.ShouldBeNull();
-        cluster.Topology.Layout.ShouldBe(Layout.None);
-        cluster.Topology.Members.ShouldAllBe(member => member.Team == 0 && member.Absence == default);
-    }
-
-    [Test]
     public void A_cancellation_goes_back_to_before_the_rebalances_that_were_open()
     {
         var cluster = SettledCluster.Of("aabbcc");

@@ -1,5 +1,5 @@
+using KvStore.Core.Health;
 using KvStore.Core.Node;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Wire;
 using NUnit.Framework;
 using Shouldly;
@@ -10,7 +10,7 @@ namespace KvStore.Tests.Simulation;
 /// n1 and n2 acknowledge one write while n3 is down, and crash at once. n1 starts on an image from before the write, and continues with n3. Nothing on an image
 /// shows that it is one, so the loss can only be reported.
 /// </summary>
-public sealed class DiskImageTests
+internal sealed class DiskImageTests
 {
     private const long Second = 1_000_000_000;
 

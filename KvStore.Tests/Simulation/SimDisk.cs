@@ -4,7 +4,7 @@ using KvStore.Core.Primitives;
 namespace KvStore.Tests.Simulation;
 
 /// <summary>What a <see cref="SimDisk"/> counts and can be told to fail.</summary>
-public enum DiskCall
+internal enum DiskCall
 {
     Open,
     FileExists,
@@ -25,7 +25,7 @@ public enum DiskCall
 }
 
 /// <summary>The power went off: thrown by the call during which it happened and by every later one.</summary>
-public sealed class PowerCutException() : Exception("the power is off");
+internal sealed class PowerCutException() : Exception("the power is off");
 
 /// <summary>
 /// A file system in memory that loses unsynced data like a real one (the idea: pebble's strict MemFS, and ALICE, OSDI 2014).
@@ -34,7 +34,7 @@ public sealed class PowerCutException() : Exception("the power is off");
 /// last sync of the directory has happened or not, each for itself. Everything follows from the seed. Safe to use from several threads,
 /// but then not repeatable.
 /// </summary>
-public sealed class SimDisk : IFileSystem
+internal sealed class SimDisk : IFileSystem
 {
     private const int NoSpace = 28;
     private const int PageBytes = 4096;

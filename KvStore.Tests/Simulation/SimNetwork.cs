@@ -28,7 +28,7 @@ internal sealed class SimNetwork(SimWorld world)
     private const long MaxQueuedBytes = 64 << 20;
 
     private readonly Dictionary<NodeId, KvNode> _nodes = [];
-    private readonly Dictionary<NodeId, RollbackGuard> _guards = [];
+    private readonly Dictionary<NodeId, OldCopyGuard> _guards = [];
     private readonly Dictionary<(NodeId From, NodeId To), int> _epochs = [];
     private readonly Dictionary<(NodeId From, NodeId To, PeerLane Lane), long> _lastArrival = [];
     private readonly Dictionary<(NodeId From, NodeId To), long> _busyUntil = [];
@@ -73,7 +73,7 @@ internal sealed class SimNetwork(SimWorld world)
     public void Attach(NodeId id, KvNode node, NodeScheduler scheduler, Action<Exception> fatal)
     {
         _nodes[id] = node;
-        _guards[id] = new RollbackGuard(node, fatal);
+        _guards[id] = new OldCopyGuard(node, fatal);
         _schedulers[id] = scheduler;
         foreach (var other in _nodes.Keys.Where(o => o != id).Order().ToList()) Connect(id, other);
     }

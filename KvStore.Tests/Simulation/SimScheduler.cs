@@ -7,7 +7,7 @@ namespace KvStore.Tests.Simulation;
 /// One thread, one seed: pool items, lanes and timers run when the test says so, in an order drawn from the seed (each lane in its own order).
 /// The clock is constant except when <see cref="Advance"/> moves it.
 /// </summary>
-public sealed class SimScheduler(ulong seed) : IScheduler, IClock
+internal sealed class SimScheduler(ulong seed) : IScheduler, IClock
 {
     private readonly Prng _random = new(seed);
     private readonly List<SimLane> _lanes = [];

@@ -4,7 +4,7 @@ using Shouldly;
 namespace KvStore.Tests.Storage;
 
 /// <summary>Engine and WAL as a node uses them: what was durable in the log is there after any power cut, in tables or in the log.</summary>
-public sealed class DurabilityTests
+internal sealed class DurabilityTests
 {
     [TestCaseSource(typeof(StorageSeeds), nameof(StorageSeeds.Counts))]
     public void Nothing_durable_is_lost_between_flushes_and_recycled_segments(int seeds)

@@ -7,7 +7,7 @@ namespace KvStore.Tests.Storage;
 
 /// <summary>The steady state allocates nothing per operation.</summary>
 [NonParallelizable]
-public sealed class EngineAllocationTests
+internal sealed class EngineAllocationTests
 {
     private const int Operations = 20_000;
     private static readonly StorageOptions Options = new() { ReservedSpaceBytes = 0, BallastBytes = 0 };

@@ -9,7 +9,7 @@ namespace KvStore.Tests.Storage;
 
 /// <summary>Tests a full disk, and corrupt or missing tables. Whatever was said to be durable stays, and nothing else is ever shown.</summary>
 [NonParallelizable]
-public sealed class EngineFaultTests
+internal sealed class EngineFaultTests
 {
     private const int NoSpace = 28;
     private const ulong Entries = 120;

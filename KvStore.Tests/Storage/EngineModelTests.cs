@@ -4,7 +4,7 @@ using Shouldly;
 namespace KvStore.Tests.Storage;
 
 /// <summary>Random work on an engine beside a model that remembers every entry, with crashes, reopening, snapshots and drops.</summary>
-public sealed class EngineModelTests
+internal sealed class EngineModelTests
 {
     [TestCaseSource(typeof(StorageSeeds), nameof(StorageSeeds.Counts))]
     public void Random_work_agrees_with_the_model(int seeds)

@@ -12,7 +12,7 @@ namespace KvStore.Tests.Storage;
 /// </summary>
 [NonParallelizable]
 [Slow]
-public sealed class EngineStressTests
+internal sealed class EngineStressTests
 {
     private const int Keys = 400;
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);

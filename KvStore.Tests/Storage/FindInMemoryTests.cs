@@ -9,7 +9,7 @@ namespace KvStore.Tests.Storage;
 
 /// <summary>A search without the disk says what memory knows, and never more.</summary>
 [NonParallelizable]
-public sealed class FindInMemoryTests
+internal sealed class FindInMemoryTests
 {
     private static readonly PartitionId Id = new(1);
 

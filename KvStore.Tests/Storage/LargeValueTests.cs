@@ -6,7 +6,7 @@ using Shouldly;
 namespace KvStore.Tests.Storage;
 
 /// <summary>A large value is read only when a request asks for it.</summary>
-public sealed class LargeValueTests
+internal sealed class LargeValueTests
 {
     private const int ValueBytes = 2 << 20;
     private const int Partitions = 16;

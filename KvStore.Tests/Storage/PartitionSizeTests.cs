@@ -7,7 +7,7 @@ using Shouldly;
 namespace KvStore.Tests.Storage;
 
 /// <summary>The estimated sizes of partitions that share their tables.</summary>
-public sealed class PartitionSizeTests
+internal sealed class PartitionSizeTests
 {
     private const int Partitions = 20;
     private const int Large = 7;

@@ -6,7 +6,7 @@ using Shouldly;
 namespace KvStore.Tests.Storage;
 
 /// <summary>What readers of one partition see, and when.</summary>
-public sealed class PartitionStoreTests
+internal sealed class PartitionStoreTests
 {
     private SimEngine _sim = null!;
     private PartitionStore _store = null!;

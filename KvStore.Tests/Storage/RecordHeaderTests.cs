@@ -6,7 +6,7 @@ using Shouldly;
 namespace KvStore.Tests.Storage;
 
 /// <summary>Tests which fields of a later release's records this release may skip.</summary>
-public sealed class RecordHeaderTests
+internal sealed class RecordHeaderTests
 {
     private const byte Extension = 16;
     private const byte MoreFlags = 128;

@@ -4,7 +4,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Storage;
 
-public sealed class RecordInfoTests
+internal sealed class RecordInfoTests
 {
     private static readonly LogIndex s_gcHorizon = new(5);
 

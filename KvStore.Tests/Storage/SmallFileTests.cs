@@ -5,7 +5,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Storage;
 
-public sealed class SmallFileTests
+internal sealed class SmallFileTests
 {
     [Test]
     public void A_file_of_gigabytes_is_corruption_and_is_not_read_whole()

@@ -10,7 +10,7 @@ namespace KvStore.Tests.Storage;
 
 /// <summary>Export of a partition and its ingestion elsewhere.</summary>
 [NonParallelizable]
-public sealed class SnapshotTests
+internal sealed class SnapshotTests
 {
     [Test]
     public void A_snapshot_makes_an_equal_partition_that_survives_a_power_cut([Range(1, 8)] int seed)

@@ -9,7 +9,7 @@ using Shouldly;
 namespace KvStore.Tests.Storage;
 
 /// <summary>Inspects a directory without an engine.</summary>
-public sealed class StorageInspectionTests
+internal sealed class StorageInspectionTests
 {
     [Test]
     public void A_healthy_directory_has_no_problems_and_is_described()

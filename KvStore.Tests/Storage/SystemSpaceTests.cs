@@ -8,7 +8,7 @@ using Shouldly;
 namespace KvStore.Tests.Storage;
 
 /// <summary>Records that the node keeps for itself live beside those of users, in memory and in tables, and neither shows the other.</summary>
-public sealed class SystemSpaceTests
+internal sealed class SystemSpaceTests
 {
     [Test]
     public void Neither_space_shows_the_other_in_memory_or_in_tables()

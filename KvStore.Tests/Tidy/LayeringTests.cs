@@ -6,7 +6,7 @@ using Shouldly;
 namespace KvStore.Tests.Tidy;
 
 /// <summary>The dependency direction of docs/internals/layers.md, read from the project files and the names that the source uses.</summary>
-public sealed partial class LayeringTests
+internal sealed partial class LayeringTests
 {
     private static readonly Dictionary<string, string[]> ProjectsSeen = new()
     {
@@ -14,7 +14,7 @@ public sealed partial class LayeringTests
         ["KvStore.Client.Hosting"] = ["KvStore.Protocol"],
         ["KvStore.Core"] = ["KvStore.Protocol"],
         ["KvStore.Daemon"] = ["KvStore.Core", "KvStore.Protocol"],
-        ["KvStore.Kvctl"] = ["KvStore.Protocol"],
+        ["KvStore.Kvctl"] = ["KvStore.Core", "KvStore.Protocol"],
     };
 
     /// <summary>
@@ -27,9 +27,14 @@ public sealed partial class LayeringTests
         ("Protocol", ["Protocol.Checksums"]),
         ("Protocol.Hosting", ["Protocol"]),
         ("Core.Primitives", []),
-        ("Core.Io", ["Protocol"]),
+        ("Core.Health", ["Protocol"]),
+        ("Core.Rollouts", ["Protocol"]),
+        ("Core.SnapshotFiles", ["Protocol", "Protocol.Checksums"]),
+        ("Core.Timelines", ["Protocol"]),
+        ("Core.WriteBack", []),
+        ("Core.Io", ["Protocol", "Core.WriteBack"]),
         ("Core.Storage", ["Core.Primitives", "Core.Io", "Protocol.Checksums"]),
-        ("Core.Ring", ["Core.Primitives", "Protocol"]),
+        ("Core.Ring", ["Core.Primitives", "Core.Health", "Protocol"]),
         ("Core.Raft", ["Core.Primitives"]),
         ("Core.Node.Runtime", NodeLayers()),
         ("Core.Node.DataDirectory", NodeLayers("Runtime")),
@@ -44,16 +49,16 @@ public sealed partial class LayeringTests
         ("Core.Node.Retention", NodeLayers("Runtime", "StateMachine", "Replicas", "Cluster")),
         ("Core.Node.Requests", NodeLayers("Runtime", "StateMachine", "Etcd", "Replicas", "Cluster", "Gc", "Scrub")),
         ("Core.Node", AllNodeLayers),
-        ("Core.Legacy", NodeLayers("DataDirectory")),
+        ("Core.Conversion", NodeLayers("DataDirectory")),
         ("Daemon.Notation", []),
-        ("Daemon.Config", ["Protocol", "Daemon.Notation"]),
+        ("Daemon.Config", [.. Shared, "Daemon.Notation"]),
         ("Daemon.Systemd", []),
-        ("Daemon.Measurement", ["Protocol"]),
-        ("Daemon.Reporting", ["Protocol", "Daemon.Measurement"]),
-        ("Daemon.Input", ["Protocol", "Daemon.Notation", "Daemon.Reporting"]),
-        ("Daemon.Backup", ["Protocol", "Daemon.Config", "Daemon.Reporting"]),
-        ("Daemon.Undo", ["Protocol", "Daemon.Reporting"]),
-        ("Daemon.Ctl", ["Protocol", .. Daemon("Notation", "Config", "Systemd", "Measurement", "Reporting", "Input", "Backup", "Undo")]),
+        ("Daemon.Measurement", [.. Shared]),
+        ("Daemon.Reporting", [.. Shared, "Daemon.Measurement"]),
+        ("Daemon.Input", [.. Shared, "Daemon.Notation", "Daemon.Reporting"]),
+        ("Daemon.Backup", [.. Shared, "Daemon.Config", "Daemon.Reporting"]),
+        ("Daemon.Undo", [.. Shared, "Daemon.Reporting"]),
+        ("Daemon.Ctl", [.. Shared, .. Daemon("Notation", "Config", "Systemd", "Measurement", "Reporting", "Input", "Backup", "Undo")]),
         ("Daemon.Kvctl", ["Daemon.Ctl"]),
         ("Daemon.Diagnostics", ServerLayers("Reporting")),
         ("Daemon.Framing", ServerLayers()),
@@ -91,6 +96,10 @@ public sealed partial class LayeringTests
 
     private static readonly string[] WithoutAsync = ["KvStore.Core/Raft/", "KvStore.Core/Ring/", "KvStore.Core/Storage/"];
 
+    /// <summary>What both kvctl and the node may use.</summary>
+    private static string[] Shared =>
+        ["Protocol", "Core.Health", "Core.Rollouts", "Core.SnapshotFiles", "Core.Timelines", "Core.WriteBack"];
+
     private static string[] AllNodeLayers =>
         NodeLayers("Runtime", "DataDirectory", "StateMachine", "Etcd", "Replicas", "Snapshots", "Scrub", "Recovery", "Cluster", "Gc", "Retention", "Requests");
 
@@ -124,12 +133,10 @@ public sealed partial class LayeringTests
     [Test]
     public void Namespaces_follow_the_folders()
     {
-        // A public type keeps its released namespace in the folder of its feature, or of its layer of Protocol.
-        string[] moved = ["AccessRole", "FlushScope", "KvBytes", "KvException", "OutgoingQueue"];
+        // A public type keeps its released namespace in the folder of its layer.
         var wrong = SourceFiles.With(".cs")
-            .Where(f => !(f.Project == "KvStore.Protocol" && moved.Contains(Path.GetFileNameWithoutExtension(f.Path))))
-            .Where(f => !(f.Project == "KvStore.Core" && FeatureOf(f.Path) is not null && f.Text.Contains("\npublic ")))
-            .Where(f => NamespaceOf(f) is { } name && !NamespacesFor(Path.GetDirectoryName(f.Path)!.Replace('/', '.')).Contains(name))
+            .Where(f => Path.GetFileNameWithoutExtension(f.Path) is not ("KvBytes" or "KvException"))
+            .Where(f => NamespaceOf(f) is { } name && name != Path.GetDirectoryName(f.Path)!.Replace('/', '.'))
             .Select(f => $"{f.Path}: {NamespaceOf(f)}");
         wrong.ShouldBeEmpty();
     }
@@ -188,10 +195,13 @@ public sealed partial class LayeringTests
     public void Asynchrony_is_recognised(string line, bool found) => Asynchrony().IsMatch(Code(line)).ShouldBe(found);
 
     private static string[] NodeLayers(params string[] folders) =>
-        ["Protocol", "Core.Primitives", "Core.Io", "Core.Storage", "Core.Ring", "Core.Raft", .. folders.Select(folder => $"Core.Node.{folder}")];
+    [
+        .. Shared, "Core.Primitives", "Core.Io", "Core.Storage", "Core.Ring", "Core.Raft",
+        .. folders.Select(folder => $"Core.Node.{folder}"),
+    ];
 
     private static string[] ServerLayers(params string[] folders) =>
-        [.. AllNodeLayers, "Core.Node", "Core.Legacy", .. Daemon(["Notation", "Config", "Systemd", "Measurement", .. folders])];
+        [.. AllNodeLayers, "Core.Node", "Core.Conversion", .. Daemon(["Notation", "Config", "Systemd", "Measurement", .. folders])];
 
     private static IEnumerable<string> Daemon(params string[] folders) => folders.Select(folder => $"Daemon.{folder}");
 
@@ -237,10 +247,6 @@ public sealed partial class LayeringTests
     /// </summary>
     private static IEnumerable<string> NamesIn(string code) =>
         FullName().Matches(code).Select(m => m.Value).Concat(PartialName().Matches(code).Select(m => "KvStore.Core." + m.Groups[1].Value));
-
-    /// <summary>A folder named Legacy may hold former members of its parent's namespace, because released programs use them by that name.</summary>
-    private static string[] NamespacesFor(string folder) =>
-        folder.EndsWith(".Legacy", StringComparison.Ordinal) ? [folder, folder[..^".Legacy".Length]] : [folder];
 
     private static string? LayerOf(string name) =>
         FeatureOf(name) is { } feature && feature.StartsWith("KvStore.Core.", StringComparison.Ordinal)

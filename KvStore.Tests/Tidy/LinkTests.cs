@@ -5,7 +5,7 @@ using Shouldly;
 namespace KvStore.Tests.Tidy;
 
 /// <summary>A page that names a file or a heading which is not there sends its reader nowhere.</summary>
-public sealed partial class LinkTests
+internal sealed partial class LinkTests
 {
     private static IEnumerable<string> Pages =>
         Directory.GetFiles(SourceFiles.Root, "*.md")

@@ -5,7 +5,7 @@ using Shouldly;
 namespace KvStore.Tests.Tidy;
 
 /// <summary>An alert on a metric that does not exist never fires.</summary>
-public sealed partial class MetricNameTests
+internal sealed partial class MetricNameTests
 {
     private static readonly HashSet<string> s_exported =
         [.. SourceFiles.With(".cs").Where(file => file.Path.StartsWith("KvStore.Daemon/Diagnostics/", StringComparison.Ordinal))

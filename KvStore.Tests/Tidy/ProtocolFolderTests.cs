@@ -12,10 +12,7 @@ internal sealed partial class ProtocolFolderTests
 {
     /// <summary>A folder may use those before it.</summary>
     private static readonly string[] s_layers =
-    [
-        "Checksums", "Wire", "Messages", "Links", "Legacy", "Health", "Tracing", "Snapshots", "Client", "Services",
-        "Fallback", "Hosting",
-    ];
+        ["Checksums", "Wire", "Messages", "Links", "Client", "Services", "Fallback", "Hosting"];
 
     private static readonly SourceFile[] s_files =
         [.. SourceFiles.With(".cs").Where(file => file.Project == "KvStore.Protocol")];

@@ -5,10 +5,10 @@ using Shouldly;
 namespace KvStore.Tests.Tidy;
 
 /// <summary>The simulation runs the daemon's membership code. A real timer, thread, socket or random number there would make a seed unrepeatable.</summary>
-public sealed partial class SimulatedMembershipTests
+internal sealed partial class SimulatedMembershipTests
 {
     /// <summary>The parts that only real processes run.</summary>
-    private static readonly string[] s_notSimulated = ["/AddressMonitor.cs", "/OwnAddress.cs", "/Legacy/"];
+    private static readonly string[] s_notSimulated = ["/AddressMonitor.cs", "/OwnAddress.cs"];
 
     [Test]
     public void Membership_code_gets_time_threads_and_randomness_from_its_platform()

@@ -7,7 +7,7 @@ using Shouldly;
 namespace KvStore.Tests.Tidy;
 
 /// <summary>House rules that need no compiler.</summary>
-public sealed partial class StyleTests
+internal sealed partial class StyleTests
 {
     private const int LongestFile = 500;
     private const int LongestLine = 160;

@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
 using System.Runtime.InteropServices;
-using KvStore.Protocol.Wire;
+using KvStore.Protocol.Links;
 
 namespace KvStore.Core.Io.Loops;
 
@@ -12,7 +12,7 @@ namespace KvStore.Core.Io.Loops;
 /// Nothing here may wait for a disk or another thread, because all connections and shards of the loop would wait, too. A thread leaves the loop before it
 /// waits (<see cref="TryRunBlocking"/>). After an item has thrown, the state of its owner cannot be trusted, and the process has to end.
 /// </remarks>
-public sealed class EventLoop : IDisposable
+internal sealed class EventLoop : IDisposable
 {
     /// <summary>The most items from other threads that one iteration runs.</summary>
     private const int MaxItems = 1024;

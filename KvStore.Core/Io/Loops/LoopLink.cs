@@ -10,7 +10,7 @@ namespace KvStore.Core.Io.Loops;
 /// A connection that an event loop serves. The loop receives, and runs the reader of <see cref="Input"/> if that waits for nothing else. An idle link
 /// holds no buffer.
 /// </summary>
-public sealed class LoopLink : ILink, IWorkItem
+internal sealed class LoopLink : ILink, IWorkItem
 {
     private readonly EventLoop _loop;
     private readonly Socket _socket;

@@ -14,7 +14,7 @@ namespace KvStore.Core.Node.DataDirectory;
 /// </remarks>
 /// <param name="Topology">The newest topology that the node has seen.</param>
 /// <param name="BootstrapSecret">The secret until the first key rotation. From then on, the topology has the secrets.</param>
-public sealed record ClusterFile(Topology Topology, ReadOnlyMemory<byte> BootstrapSecret)
+internal sealed record ClusterFile(Topology Topology, ReadOnlyMemory<byte> BootstrapSecret)
 {
     public const int SecretBytes = 32;
 

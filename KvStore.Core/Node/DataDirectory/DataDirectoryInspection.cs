@@ -7,7 +7,7 @@ using KvStore.Core.Storage.Wal;
 namespace KvStore.Core.Node.DataDirectory;
 
 /// <summary>Examines the data directory of a stopped node. Changes nothing.</summary>
-public static class DataDirectoryInspection
+internal static class DataDirectoryInspection
 {
     public const string StoreName = "store";
     public const string LogName = "wal";
@@ -84,7 +84,7 @@ public static class DataDirectoryInspection
 
 /// <summary>A data directory, read without a node. Unreadable parts are null.</summary>
 /// <param name="Store">Also null if the node never was a member.</param>
-public sealed record DataDirectoryReport(NodeIdentity? Identity, Topology? Cluster, StorageReport? Store, WalReport Log)
+internal sealed record DataDirectoryReport(NodeIdentity? Identity, Topology? Cluster, StorageReport? Store, WalReport Log)
 {
     /// <summary>The identity of the node in its cluster. Null before it was a member.</summary>
     public ClusterMember? Member => Cluster?.Members.FirstOrDefault(member => member.Incarnation == Identity?.Incarnation);

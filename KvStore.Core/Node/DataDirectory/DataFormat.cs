@@ -5,7 +5,7 @@ namespace KvStore.Core.Node.DataDirectory;
 /// (<see cref="Protocol.Messages.FeatureLevel"/>).
 /// </summary>
 /// <remarks>A release that changes this format prevents a downgrade from its first start on.</remarks>
-public static class DataFormat
+internal static class DataFormat
 {
     public const uint Number = 1;
 

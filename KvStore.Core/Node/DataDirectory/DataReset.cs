@@ -8,7 +8,7 @@ namespace KvStore.Core.Node.DataDirectory;
 /// Resets the data directory of a node that has lost acknowledged state, so that it rejoins as a new member with an empty WAL and an empty store. The old
 /// files stay beside the new ones until the new member has its data.
 /// </summary>
-public static class DataReset
+internal static class DataReset
 {
     private const string FileName = "cluster.next";
     private const string OldPrefix = "old-";

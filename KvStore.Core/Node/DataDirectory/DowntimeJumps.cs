@@ -26,7 +26,7 @@ internal sealed class DowntimeJumps(
 
     private void Tick()
     {
-        if (context.Topology.Level.Number < FeatureLevel.ClockJumps || context.Clock.OffsetMs is not { } offsetMs) return;
+        if (context.Clock.OffsetMs is not { } offsetMs) return;
         if (!_hasCompared && JumpTo(offsetMs) is { } jump) context.Clock.Unreported.Enqueue(jump);
         _hasCompared = true;
         if (_kernelId == 0 || (_savedOffsetMs is { } savedMs && Math.Abs(offsetMs - savedMs) <= MaxDriftMs)) return;

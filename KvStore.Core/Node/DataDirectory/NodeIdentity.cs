@@ -18,7 +18,7 @@ namespace KvStore.Core.Node.DataDirectory;
 /// Flag 2: this node has lost acknowledged state. Another member remembers votes or entries of it that were not in its WAL, and later starts will lack them
 /// too.
 /// </param>
-public sealed record NodeIdentity(ulong Incarnation, ulong Boot, bool HasData = false, bool HasForgotten = false)
+internal sealed record NodeIdentity(ulong Incarnation, ulong Boot, bool HasData = false, bool HasForgotten = false)
 {
     public const string FileName = "identity";
     private const int HeadSize = 32;

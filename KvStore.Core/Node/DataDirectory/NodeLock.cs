@@ -1,7 +1,7 @@
 namespace KvStore.Core.Node.DataDirectory;
 
 /// <summary>The lock of a data directory. A running node holds it, or a tool that inspects a stopped one.</summary>
-public static class NodeLock
+internal static class NodeLock
 {
     public const string FileName = "lock";
 }

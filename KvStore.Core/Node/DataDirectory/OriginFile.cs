@@ -13,7 +13,7 @@ namespace KvStore.Core.Node.DataDirectory;
 /// <param name="Starts">The number of the start that wrote the file. If the identity counts more, a release that ignores the file has run since.</param>
 /// <param name="Unadmitted">The incarnation that runs on a cloned directory and has not been admitted. 0 if there is none.</param>
 /// <param name="Recovered">The last LSN in the WAL of the clone. What the node writes while it waits must not hide what the clone lacks.</param>
-public sealed record OriginFile(ulong Stamp, ulong Starts, ulong Unadmitted = 0, Lsn? Recovered = null)
+internal sealed record OriginFile(ulong Stamp, ulong Starts, ulong Unadmitted = 0, Lsn? Recovered = null)
 {
     public const string FileName = "origin";
     private const int Size = 48;

@@ -15,7 +15,7 @@ namespace KvStore.Core.Node.DataDirectory;
 /// not the bootstrapping node), u32 partitions, u16 size, u8 1 = secured, bytes secret, u64 XXH3-64 of all before. Strings, bytes and lists begin with a u16
 /// length.
 /// </remarks>
-public sealed record PendingCluster
+internal sealed record PendingCluster
 {
     private const string FileName = "cluster.pending";
 
@@ -108,7 +108,7 @@ public sealed record PendingCluster
 /// <param name="Size">The cluster starts when this many nodes are present, including the bootstrapping node.</param>
 /// <param name="IsSecured">Whether connections are encrypted, and clients need tokens.</param>
 /// <param name="Secret">The cluster's secret, from which its key is derived, and which signs the invitations.</param>
-public sealed record BootstrapPlan(UInt128 ClusterId, int Partitions, int Size, bool IsSecured, ReadOnlyMemory<byte> Secret)
+internal sealed record BootstrapPlan(UInt128 ClusterId, int Partitions, int Size, bool IsSecured, ReadOnlyMemory<byte> Secret)
 {
     /// <summary>Only a static bootstrap has these. It reads them from the configuration at each start, so they are not stored.</summary>
     internal IReadOnlyList<string> PreferredZones { get; init; } = [];

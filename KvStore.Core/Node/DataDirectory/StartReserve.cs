@@ -8,7 +8,7 @@ namespace KvStore.Core.Node.DataDirectory;
 /// identity, the manifest and the first segment of the WAL. When the node is open, it restores the file before it writes anything else. So a node can start on
 /// a full disk again and again.
 /// </summary>
-public static class StartReserve
+internal static class StartReserve
 {
     public const string FileName = "reserve";
 

@@ -11,7 +11,7 @@ namespace KvStore.Core.Node.Etcd;
 /// A part of a range that is not the last begins with u8 255, u32 length and a <see cref="RangeRest"/>. At feature level 3, the reply to a write begins with
 /// u8 254 and the u64 index of its log entry.
 /// </remarks>
-public static class CallReply
+internal static class CallReply
 {
     private const byte HasRest = byte.MaxValue;
     private const byte HasIndex = 254;

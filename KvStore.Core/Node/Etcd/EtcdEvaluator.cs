@@ -63,11 +63,10 @@ internal static class EtcdEvaluator
         return ResultOf(transaction, response, (range, header) => range.Header = call.Part == RangePart.Later ? null : header) with { Rest = rest };
     }
 
-    private static CallResult Enable(EtcdHistoryView history, long? firstRevision)
+    private static CallResult Enable(EtcdHistoryView history, long revision)
     {
         var row = new ByteBuffer();
         EtcdHistoryRow.First.Encode(row);
-        if (firstRevision is not { } revision) return SystemPut(EtcdHistoryRow.NewestKey, row.Written.ToArray());
         var state = RevisionState.At(revision, history.Index);
         if (revision > EtcdHistoryRow.FirstRevision) return SystemPut(EtcdHistoryRow.NewestKey, state.Encode());
         var first = SystemPut(EtcdHistoryRow.NewestKey, (state with { Revision = EtcdHistoryRow.FirstRevision, Floor = 0 }).Encode());
@@ -100,6 +99,6 @@ internal readonly record struct CallInputs(Action<long> Check, long? LeaseRemain
     /// <summary>Finds the owner of a lease. Only a caller with prefixes needs it.</summary>
     public Func<string, AccessToken?>? TokenNamed { get; init; }
 
-    /// <summary>Where a new history begins, if that is above 1. Null below feature level 3.</summary>
-    public long? FirstRevision { get; init; }
+    /// <summary>Where a new history begins, if that is above 1.</summary>
+    public long FirstRevision { get; init; }
 }

@@ -3,7 +3,7 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Core.Node.Etcd;
 
 /// <summary>The status codes of gRPC that kvd sends.</summary>
-public enum GrpcCode : byte
+internal enum GrpcCode : byte
 {
     Ok = 0,
     Unknown = 2,
@@ -33,7 +33,7 @@ internal enum EtcdFailure
 /// <summary>
 /// The failure of an etcd call. Clients compare the texts that begin with "etcdserver:", so these are etcd's own. Those of kvd's own limits begin with "kvd:".
 /// </summary>
-public sealed class EtcdException(GrpcCode code, string message) : Exception(SecretMask.Hide(message))
+internal sealed class EtcdException(GrpcCode code, string message) : Exception(SecretMask.Hide(message))
 {
     public GrpcCode Code => code;
 
@@ -90,9 +90,9 @@ public sealed class EtcdException(GrpcCode code, string message) : Exception(Sec
     internal static EtcdException RangeTooLarge =>
         new(GrpcCode.ResourceExhausted, $"kvd: the response would exceed {RangeRead.MaxBytes >> 30} GiB: read the range in pages, with a limit");
 
-    /// <summary>The refusal of what feature level 3 allows.</summary>
-    internal static EtcdException NeedsUpgrade(string what) =>
-        new(GrpcCode.FailedPrecondition, $"kvd: {what} needs feature level 3: upgrade all nodes, and run 'sudo kvctl cluster finalize-upgrade'");
+    /// <summary>The larger limits hold once the primary has converted a history of feature level 2.</summary>
+    internal static EtcdException AwaitsConversion =>
+        new(GrpcCode.Unavailable, "kvd: the history of an earlier release is being converted: try again");
 
     public static EtcdException Invalid(string text) => Of(GrpcCode.InvalidArgument, text);
 

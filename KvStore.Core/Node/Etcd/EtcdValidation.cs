@@ -6,10 +6,10 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.Etcd;
 
 /// <summary>Keys that a call names, in any of its branches.</summary>
-public readonly record struct KeyAccess(KeyRange Keys, bool Writes);
+internal readonly record struct KeyAccess(KeyRange Keys, bool Writes);
 
 /// <summary>Checks what a call may not be, whatever is stored, and lists the keys that it names.</summary>
-public sealed class EtcdValidation
+internal sealed class EtcdValidation
 {
     public const int MaxRequestBytes = Limits.EtcdRequestBytes;
 

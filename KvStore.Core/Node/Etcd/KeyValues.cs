@@ -6,7 +6,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.Etcd;
 
 /// <summary>Turns stored keys and records into etcd's.</summary>
-public static class KeyValues
+internal static class KeyValues
 {
     public static ByteString KeyOf(ReadOnlySpan<byte> stored) => ByteString.CopyFrom(stored[EtcdKeys.Prefix.Length..]);
 

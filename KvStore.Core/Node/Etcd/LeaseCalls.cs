@@ -22,7 +22,7 @@ internal sealed class LeaseCalls(EtcdHistoryView history, EtcdCall call, Func<st
 
     public CallResult Grant(LeaseGrantRequest grant)
     {
-        if (grant.TTL > Limits.LongestLeaseMs / 1000 && !history.IsAtLevel3) throw EtcdException.NeedsUpgrade("a TTL of more than 30 days");
+        if (grant.TTL > Limits.LongestLeaseMs / 1000 && !history.IsAtLevel3) throw EtcdException.AwaitsConversion;
         var ttl = TimeSpan.FromSeconds(Math.Max(grant.TTL, Limits.ShortestLeaseMs / 1000));
         return new CallResult(header => new LeaseResponse { Header = header, ID = grant.ID, TTL = (long)ttl.TotalSeconds })
         {

@@ -97,7 +97,7 @@ internal sealed class Transaction(Keyspace keyspace, LeaseCalls leases, RangeCou
         else
         {
             if (keys.Count > Limits.BatchOperations && !keyspace.History.IsAtLevel3)
-                throw EtcdException.NeedsUpgrade($"a deletion of more than {Limits.BatchOperations} keys");
+                throw EtcdException.AwaitsConversion;
             foreach (var key in keys) Add(new WriteOperation(WriteKind.Delete, key), null);
         }
 

@@ -6,7 +6,7 @@ namespace KvStore.Core.Node.Etcd;
 /// Counts the comparisons and operations of an encoded TxnRequest. Each may take two bytes there, and a hundred when it is decoded, so their limit must
 /// apply before that.
 /// </summary>
-public static class TxnSize
+internal static class TxnSize
 {
     /// <summary>The comparisons and operations of all levels together.</summary>
     public const int MaxOperations = 4096;

@@ -17,7 +17,7 @@ namespace KvStore.Core.Node.Recovery;
 /// <param name="Cluster">The cluster after the recovery.</param>
 /// <param name="Self">The node's id in that cluster.</param>
 /// <param name="Partitions">The partitions that continue from a single replica, on this node or on another one.</param>
-public sealed record ForcedRecoveryOrder(ClusterFile Cluster, NodeId Self, IReadOnlyList<RecoveredReplica> Partitions)
+internal sealed record ForcedRecoveryOrder(ClusterFile Cluster, NodeId Self, IReadOnlyList<RecoveredReplica> Partitions)
 {
     private const string FileName = "cluster.rescue";
     private const string Remedy = "A 'kvctl cluster recover' has stopped, because it needs this data. If a disk is not mounted, mount it, and restart kvd. "

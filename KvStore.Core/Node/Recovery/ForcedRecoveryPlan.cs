@@ -1,9 +1,9 @@
 using System.Collections.Immutable;
+using KvStore.Core.Health;
 using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 using KvStore.Core.Ring;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Core.Node.Recovery;
@@ -28,7 +28,7 @@ namespace KvStore.Core.Node.Recovery;
 /// The partitions without a majority, in order. The others are not affected. It is empty if an earlier forced recovery has covered them all.
 /// </param>
 /// <param name="Alone">The partitions from an earlier forced recovery that have no second voter yet.</param>
-public sealed record ForcedRecoveryPlan(Topology Topology, ImmutableArray<RecoveredReplica> Partitions, ImmutableArray<PartitionId> Alone)
+internal sealed record ForcedRecoveryPlan(Topology Topology, ImmutableArray<RecoveredReplica> Partitions, ImmutableArray<PartitionId> Alone)
 {
     /// <summary>More topology versions than the lost nodes can have issued, so that no version is issued twice.</summary>
     internal const ulong SkippedVersions = TopologyReply.VersionsPerRescue;
@@ -201,4 +201,4 @@ public sealed record ForcedRecoveryPlan(Topology Topology, ImmutableArray<Recove
 /// <param name="TimeMs">
 /// When the newest surviving entry was written, in ms since the Unix epoch. It is 0 if nothing is left, and the partition begins empty.
 /// </param>
-public readonly record struct RecoveredReplica(PartitionId Partition, NodeId Node, LogIndex From, ulong TimeMs);
+internal readonly record struct RecoveredReplica(PartitionId Partition, NodeId Node, LogIndex From, ulong TimeMs);

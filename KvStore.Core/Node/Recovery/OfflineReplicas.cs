@@ -14,7 +14,7 @@ using KvStore.Core.Storage.Wal;
 namespace KvStore.Core.Node.Recovery;
 
 /// <summary>The replicas in the data directory of a stopped node. The WAL is only read, as far as it is readable.</summary>
-public sealed class OfflineReplicas : IStorageListener, IDisposable
+internal sealed class OfflineReplicas : IStorageListener, IDisposable
 {
     private const ulong EntriesPerTerm = 1UL << 20;
 

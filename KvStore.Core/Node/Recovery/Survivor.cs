@@ -19,7 +19,7 @@ namespace KvStore.Core.Node.Recovery;
 /// u64 replica id, u16 length and configuration of the group. The last two are 0 if it does not vote. Then the nodes from which it receives heartbeats: u16
 /// count, u16 each.
 /// </remarks>
-public sealed record Survivor(ulong Incarnation, Topology Topology, bool IsQuarantined, IReadOnlyList<SurvivingReplica> Replicas)
+internal sealed record Survivor(ulong Incarnation, Topology Topology, bool IsQuarantined, IReadOnlyList<SurvivingReplica> Replicas)
 {
     /// <summary>
     /// The name survives a forced recovery, while a quarantined node gets a new id and incarnation. So the operator can repeat a recovery that has not
@@ -105,7 +105,7 @@ public sealed record Survivor(ulong Incarnation, Topology Topology, bool IsQuara
 /// <param name="Term">The term of the last entry in its log.</param>
 /// <param name="Last">The index of that entry.</param>
 /// <param name="TimeMs">When its newest entry was written, in ms since the Unix epoch, or 0 if it has none.</param>
-public readonly record struct SurvivingReplica(PartitionId Partition, Term Term, LogIndex Last, ulong TimeMs)
+internal readonly record struct SurvivingReplica(PartitionId Partition, Term Term, LogIndex Last, ulong TimeMs)
 {
     /// <summary>The id of the replica if it votes. It is none if the node is quarantined, or the replica is a learner or an orphan.</summary>
     public ReplicaId Voter { get; init; }

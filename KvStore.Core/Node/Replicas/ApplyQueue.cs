@@ -1,4 +1,5 @@
 using KvStore.Core.Io;
+using KvStore.Core.Node.FastWrites.StateMachine;
 using KvStore.Core.Node.Leases.StateMachine;
 using KvStore.Core.Node.Replicas.Log;
 using KvStore.Core.Node.Replicas.Writes;

@@ -1,4 +1,5 @@
 using KvStore.Core.Node.FastWrites.Replicas;
+using KvStore.Core.Node.FastWrites.StateMachine;
 using KvStore.Core.Node.KeyHistories.Replicas;
 using KvStore.Core.Node.Leases.Replicas;
 using KvStore.Core.Node.Replicas.Admission;
@@ -406,10 +407,8 @@ internal sealed class Replica : IDisposable
         Context.LeaderChanged?.Invoke(Id);
     }
 
-    /// <summary>
-    /// The log does not reach back to what a follower needs. By the time that the transfer starts, the follower may have got it from an earlier leader's
-    /// snapshot. A new replica may get a snapshot even if the log is complete.
-    /// </summary>
+    /// <summary>The log lacks what a follower needs, or the replica is new.</summary>
+    /// <remarks>Before the transfer starts, the follower may have got it from an earlier leader's snapshot.</remarks>
     private void SendSnapshot(ReplicaId to)
     {
         var needed = LogIndex.Max(_raft.Log.SnapshotIndex, LogIndex.Max(to.AddedIndex, new LogIndex(1)));

@@ -8,7 +8,7 @@ namespace KvStore.Core.Node.Replicas;
 /// Skipping the entry would make the replicas diverge. A replica also halts when a scrub finds that it has diverged.
 /// </summary>
 /// <param name="Cause">A <see cref="CorruptionException"/>, a <see cref="NewerReleaseException"/> or a <see cref="DivergenceException"/>.</param>
-public sealed record ReplicaHalt(PartitionId Partition, LogIndex Applied, IOException Cause)
+internal sealed record ReplicaHalt(PartitionId Partition, LogIndex Applied, IOException Cause)
 {
     /// <summary>Whether the entry is intact but unknown. A snapshot would help only for a moment, because the next entry may be unknown too.</summary>
     public bool NeedsNewerRelease => Cause is NewerReleaseException;

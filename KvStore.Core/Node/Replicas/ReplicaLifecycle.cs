@@ -1,4 +1,5 @@
 using KvStore.Core.Node.FastWrites.Replicas;
+using KvStore.Core.Node.FastWrites.StateMachine;
 using KvStore.Core.Node.Replicas.Log;
 using KvStore.Core.Node.Replicas.Replication;
 using KvStore.Core.Node.Runtime;

@@ -13,7 +13,7 @@ namespace KvStore.Core.Node.Replicas;
 /// <param name="IsTransferring">Whether a leadership transfer is in progress. The target may be leader before this replica learns of it.</param>
 /// <param name="IsUndecided">Whether it leads, but recent writes wait for a majority without success.</param>
 /// <param name="LastTicks">The greatest hybrid clock ticks of all log entries and detached writes.</param>
-public readonly record struct ReplicaState(
+internal readonly record struct ReplicaState(
     RaftRole Role, Term Term, Term DurableTerm, NodeId Leader, LogIndex LastIndex, Term LastTerm, LogIndex Commit, LogIndex Applied, Term AppliedTerm,
     bool IsTransferring, bool IsUndecided, ulong LastTicks)
 {
@@ -28,7 +28,7 @@ public readonly record struct ReplicaState(
 /// The state of a partition for the heartbeats, the coordinator and the connections. Only the owning shard writes it, before anything that depends on it
 /// leaves the node. Any thread reads it without a lock (a sequence lock).
 /// </summary>
-public sealed class ReplicaStatus(PartitionId id)
+internal sealed class ReplicaStatus(PartitionId id)
 {
     private ReplicaState _value;
     private int _sequence;

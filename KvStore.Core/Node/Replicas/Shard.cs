@@ -37,7 +37,7 @@ namespace KvStore.Core.Node.Replicas;
 /// answers a strong write with the outcome. Its effects are only in the memtable, so a restart replays the log from the last flush.
 /// </para>
 /// </remarks>
-public sealed class Shard : IWorkItem
+internal sealed class Shard : IWorkItem
 {
     /// <summary>A slice takes events that arrive while it runs only until it has handled this many.</summary>
     private const int EventsPerSlice = 512;

@@ -12,7 +12,7 @@ using KvStore.Core.Storage.Wal;
 namespace KvStore.Core.Node.Replicas;
 
 /// <summary>Frequent events have a kind of their own, so that queueing them allocates nothing. All others are callbacks.</summary>
-public enum ShardEventKind : byte
+internal enum ShardEventKind : byte
 {
     Write,
     WriteJudged,
@@ -30,7 +30,7 @@ public enum ShardEventKind : byte
 internal sealed record ShardCallback(Action<Shard> Run, Action? Refuse);
 
 /// <summary>An item in a shard's queue. Everything reaches a shard and its replicas as such an event, and is handled in the order of arrival.</summary>
-public readonly record struct ShardEvent
+internal readonly record struct ShardEvent
 {
     private ShardEvent(ShardEventKind kind, object? item = null, PartitionId partition = default, NodeId node = default) =>
         (Kind, Object, Partition, Node) = (kind, item, partition, node);

@@ -59,17 +59,10 @@ internal sealed class SystemUsage
     {
         var leads = $"leads partition {partition.Value}";
         var options = context.Options;
-        var historyLimit = ReducedHistoryBytes > 0 ? ReducedHistoryBytes : options.HistoryBytes;
-        if (context.Topology.Level.Number < FeatureLevel.Retention && HistoryBytes > historyLimit)
+        if (ReducedHistoryBytes > 0)
         {
             yield return new(
-                $"{leads}, whose etcd history takes {HistoryBytes >> 20} MiB",
-                "Its limit applies when the upgrade is final: run 'sudo kvctl cluster finalize-upgrade'.");
-        }
-        else if (ReducedHistoryBytes > 0)
-        {
-            yield return new(
-                $"{leads}, whose etcd history is limited to {historyLimit >> 20} MiB for lack of disk space",
+                $"{leads}, whose etcd history is limited to {ReducedHistoryBytes >> 20} MiB for lack of disk space",
                 "Watches that fall behind are cancelled as compacted. Give the partition's nodes more disk space.");
         }
 

@@ -9,7 +9,7 @@ namespace KvStore.Core.Node.Requests;
 /// The result of a request, read in place. An answer has the same form whether this node or another made it, so that nodes and native clients get it unchanged.
 /// A listener of another protocol decodes it with <see cref="TryRead"/>.
 /// </summary>
-public readonly ref struct Answer(FrameType type, ReadOnlySpan<byte> body)
+internal readonly ref struct Answer(FrameType type, ReadOnlySpan<byte> body)
 {
     public FrameType Type { get; } = type;
 

@@ -5,16 +5,15 @@ using KvStore.Core.Node.Cluster.Health;
 using KvStore.Core.Node.Cluster.Leadership;
 using KvStore.Core.Node.Cluster.OldCopies;
 using KvStore.Core.Node.FastWrites.Replicas;
+using KvStore.Core.Node.FastWrites.StateMachine;
 using KvStore.Core.Node.Gc;
 using KvStore.Core.Node.Replicas;
-using KvStore.Core.Node.Replicas.Detached;
 using KvStore.Core.Node.Requests.Admin;
 using KvStore.Core.Node.Requests.Data;
 using KvStore.Core.Node.Requests.Routing;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Scrub;
 using KvStore.Core.Node.ServiceReports.Runtime;
-using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Node.Tracing.Requests;
 using KvStore.Core.Node.Tracing.Runtime;
 using KvStore.Core.Primitives;
@@ -28,7 +27,7 @@ namespace KvStore.Core.Node.Requests;
 /// Takes every request that reaches this node, routes it to the node that must answer, and ensures exactly one reply. A get that this node may answer is
 /// answered on the caller's thread, if its value is small and in memory. A request that needs another node, or a leader, becomes a <see cref="RoutedRequest"/>.
 /// </summary>
-public sealed class Coordinator
+internal sealed class Coordinator
 {
     /// <summary>A read that any replica may answer waits this long for the next leader. Most elections take less, even on a busy machine.</summary>
     private const long TimeoutNs = 1_000_000_000;

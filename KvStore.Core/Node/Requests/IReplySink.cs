@@ -6,7 +6,7 @@ namespace KvStore.Core.Node.Requests;
 /// <summary>
 /// Receives the answer to a request, on any thread. It must not block, and must copy the answer before it returns. A closed connection drops the answer.
 /// </summary>
-public interface IReplySink
+internal interface IReplySink
 {
     void Reply(ulong requestId, in Answer answer);
 

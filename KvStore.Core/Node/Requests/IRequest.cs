@@ -7,7 +7,7 @@ namespace KvStore.Core.Node.Requests;
 /// implements this, a row in <see cref="Protocol.Wire.RequestTypes"/>, and a line in <see cref="RequestFrame.SubmitTo"/>.
 /// </summary>
 /// <typeparam name="TSelf">The type itself.</typeparam>
-public interface IRequest<TSelf>
+internal interface IRequest<TSelf>
     where TSelf : IRequest<TSelf>, allows ref struct
 {
     /// <summary>The type of its frame. If there are two, the one that may have an effect.</summary>

@@ -4,7 +4,7 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Core.Node.Requests;
 
 /// <summary>What a caller has proved about itself.</summary>
-public enum Identity : byte
+internal enum Identity : byte
 {
     /// <summary>A client of an open cluster, or of a node that has no cluster yet.</summary>
     Anonymous = 0,
@@ -34,7 +34,7 @@ public enum Identity : byte
 /// <summary>The authenticated caller of a request. A listener creates it once for a connection.</summary>
 /// <param name="Origin">The caller's host, for the log.</param>
 /// <param name="Token">Only for <see cref="Identity.Token"/>.</param>
-public sealed record Principal(Identity Identity, string Origin, AccessToken? Token = null)
+internal sealed record Principal(Identity Identity, string Origin, AccessToken? Token = null)
 {
     public static Principal Peer { get; } = new(Identity.Node, "a peer");
 

@@ -7,7 +7,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.Requests;
 
 /// <summary>What comes with every request, whatever it asks: who asks, until when, and where the answer goes.</summary>
-public readonly struct RequestContext
+internal readonly struct RequestContext
 {
     public required IReplySink Sink { get; init; }
 

@@ -12,7 +12,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.Requests;
 
 /// <summary>A request in kvd's own protocol, of a client or of another node; the body is the caller's until the call returns.</summary>
-public readonly ref struct RequestFrame
+internal readonly ref struct RequestFrame
 {
     public required FrameType Type { get; init; }
 

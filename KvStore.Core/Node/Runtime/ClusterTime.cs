@@ -21,7 +21,7 @@ namespace KvStore.Core.Node.Runtime;
 /// <param name="members">See <see cref="SetMembers"/>.</param>
 /// <param name="maxSkewMs">See <see cref="NodeOptions.MaxClockSkewMs"/>.</param>
 /// <param name="timeoutMs">See <see cref="NodeOptions.TimeoutMs"/>.</param>
-public sealed class ClusterTime(IClock clock, int members, int maxSkewMs, int timeoutMs = 1_000) : IClock
+internal sealed class ClusterTime(IClock clock, int members, int maxSkewMs, int timeoutMs = 1_000) : IClock
 {
     private const long Unknown = long.MinValue;
 

@@ -5,7 +5,7 @@ namespace KvStore.Core.Node.Runtime;
 /// acknowledge or lead. Its data stays untouched.
 /// </summary>
 /// <param name="message">A sentence without the full stop, for the operator.</param>
-public sealed class DurableStateLostException(string message) : Exception(message)
+internal sealed class DurableStateLostException(string message) : Exception(message)
 {
     /// <summary>Whether the cause is corruption on the disk.</summary>
     public bool IsCorruption { get; init; }

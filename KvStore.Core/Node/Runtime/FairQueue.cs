@@ -4,7 +4,7 @@ namespace KvStore.Core.Node.Runtime;
 /// A hierarchical round-robin queue: it alternates between hosts, and within a host between connections. So a client that queues much work delays itself, and
 /// delays others by only one item. Only one thread may use it at a time.
 /// </summary>
-public sealed class FairQueue
+internal sealed class FairQueue
 {
     private readonly Queue<(Action Run, long DeadlineNs)> _own = new();
     private readonly Dictionary<ulong, FairQueue> _children = [];

@@ -9,7 +9,7 @@ namespace KvStore.Core.Node.Runtime;
 /// reaches that limit. Later hosts wait until something is returned. They then get it, because the first four hold more than an equal share.
 /// </remarks>
 /// <param name="capacity">The most that one host can take.</param>
-public sealed class FairShares(long capacity)
+internal sealed class FairShares(long capacity)
 {
     private readonly Lock _gate = new();
     private readonly Dictionary<ulong, long> _shares = [];

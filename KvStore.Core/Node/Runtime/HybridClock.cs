@@ -10,7 +10,7 @@ namespace KvStore.Core.Node.Runtime;
 /// </summary>
 /// <param name="clock">The source of the physical part. In a node this is the cluster's time.</param>
 /// <param name="node">The node id, which is part of every timestamp and breaks ties.</param>
-public sealed class HybridClock(IClock clock, NodeId node)
+internal sealed class HybridClock(IClock clock, NodeId node)
 {
     private const int LogicalBits = 16;
 

@@ -83,9 +83,6 @@ internal sealed class NodeContext
     /// <summary>Nanoseconds since boot.</summary>
     public long NowNs => Clock.BootTimeNs;
 
-    /// <summary>How long the cluster waits for a member that is down. 0 = for ever.</summary>
-    internal long DeadNodeTimeoutMs => (DeadNodePolicy.KeepsMembers(Topology) ? null : Options.RemovalTimeoutMs) ?? Options.DeadNodeTimeoutMs;
-
     /// <summary>The cluster's time, in milliseconds since the Unix epoch: what this node would give an entry now.</summary>
     public ulong TimeMs => Math.Max((ulong)HybridTime.MsOf(Hlc.Latest), (ulong)Math.Max(Clock.WallMs, 0));
 
@@ -181,7 +178,7 @@ internal sealed class NodeContext
 }
 
 /// <summary>Records what happens on a node. In production this is structured logging, and in a simulation the timeline.</summary>
-public interface INodeLog
+internal interface INodeLog
 {
     void Info(string message);
 
@@ -189,7 +186,7 @@ public interface INodeLog
 }
 
 /// <summary>The kind of a request, as metrics name it.</summary>
-public enum RequestKind : byte
+internal enum RequestKind : byte
 {
     Put,
     Delete,
@@ -200,7 +197,7 @@ public enum RequestKind : byte
 }
 
 /// <summary>Receives a node's events for metrics. Any thread calls it, and it must be cheap.</summary>
-public interface INodeObserver
+internal interface INodeObserver
 {
     /// <summary>A request ended. <paramref name="majority"/> is true for strong writes and quorum reads.</summary>
     void OnRequest(RequestKind kind, bool majority, KvError error, Outcome outcome, long durationNs);

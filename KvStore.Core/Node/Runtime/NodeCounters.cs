@@ -1,7 +1,7 @@
 namespace KvStore.Core.Node.Runtime;
 
 /// <summary>A node's counters and gauges. Any thread changes them, with interlocked adds. The daemon's metric table reads them at each scrape.</summary>
-public sealed class NodeCounters
+internal sealed class NodeCounters
 {
     /// <summary>Campaigns started here.</summary>
     public long Elections;

@@ -6,7 +6,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.Runtime;
 
 /// <summary>The settings of a node. Times are in milliseconds, sizes in bytes.</summary>
-public sealed record NodeOptions
+internal sealed record NodeOptions
 {
     public static readonly NodeOptions Default = new();
 
@@ -72,9 +72,6 @@ public sealed record NodeOptions
 
     /// <summary>A member's replicas move to other nodes when no node has had contact with it for this long. 0 = never.</summary>
     public long DeadNodeTimeoutMs { get; init; } = 5 * 60_000;
-
-    /// <summary>Replaces <see cref="DeadNodeTimeoutMs"/> below feature level 4, where a rebuild removes the member. Null = the same.</summary>
-    internal long? RemovalTimeoutMs { get; init; }
 
     /// <summary>
     /// How often the GC horizon advances if a record was deleted or may expire. Compaction then drops tombstones and expired records below it.

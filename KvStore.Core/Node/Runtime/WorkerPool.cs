@@ -11,7 +11,7 @@ namespace KvStore.Core.Node.Runtime;
 /// item at a time and in order. Work for a <b>client</b> waits in a <see cref="FairQueue"/> for the next free thread, so an item should not run longer than
 /// other clients can wait. Work must not throw. Every item that the pool has accepted runs exactly once, at the latest in <see cref="Dispose"/>.
 /// </remarks>
-public sealed class WorkerPool : IDisposable
+internal sealed class WorkerPool : IDisposable
 {
     private const int MaxOrderedItems = 1024;
     private const long MaxOrderedBytes = 32L << 20;

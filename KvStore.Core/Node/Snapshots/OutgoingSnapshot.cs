@@ -17,6 +17,8 @@ internal sealed class OutgoingSnapshot
 
     private readonly ByteBuffer _block = new();
     private int _blockSent;
+
+    /// <summary>The first block, the header, is not compressed.</summary>
     private byte _endOfBlock = SnapshotTransfer.EndOfBlock;
     private bool _hasMore = true;
 
@@ -87,19 +89,16 @@ internal sealed class OutgoingSnapshot
     }
 
     /// <summary>Writes the next part, and returns how many bytes of the snapshot it holds. May block on the disk.</summary>
-    /// <param name="compresses">
-    /// Whether to compress the chunks. They are then about as large as their tables, from which a plan predicts the
-    /// duration of a move.
-    /// </param>
-    public int WritePart(ByteBuffer frame, bool compresses)
+    /// <remarks>Compressed chunks are about as large as their tables, from which a plan predicts a move.</remarks>
+    public int WritePart(ByteBuffer frame)
     {
         if (_blockSent == _block.Length)
         {
             _block.Clear();
             _blockSent = 0;
             _hasMore = Export!.Read(_block, ChunkBytes);
-            _endOfBlock = compresses ? SnapshotTransfer.EndOfCompressedBlock : SnapshotTransfer.EndOfBlock;
-            if (compresses) Compress();
+            _endOfBlock = SnapshotTransfer.EndOfCompressedBlock;
+            Compress();
         }
 
         var part = _block.Written[_blockSent..];

@@ -1,7 +1,7 @@
 using KvStore.Core.Io;
+using KvStore.Core.Node.FastWrites.StateMachine;
 using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Runtime;
-using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;

@@ -252,7 +252,7 @@ internal sealed class SnapshotSender(
     private bool SendPart(OutgoingSnapshot outgoing)
     {
         _buffer.Clear();
-        var bytes = outgoing.WritePart(_buffer, compresses: context.Topology.Level.Number >= FeatureLevel.CompressedSnapshots);
+        var bytes = outgoing.WritePart(_buffer);
         States[outgoing.Key] = new SnapshotProgress(States.GetValueOrDefault(outgoing.Key).SentBytes + bytes, MoveObstacle.None);
         if (context.Transport.TrySend(outgoing.Node, PeerLane.Bulk, PeerFrame.SnapshotPart, outgoing.Stream, _buffer.Written)) return true;
         End(outgoing, false);

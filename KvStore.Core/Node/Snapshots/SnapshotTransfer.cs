@@ -67,7 +67,7 @@ internal sealed class SnapshotTransfer : ISnapshots, IDisposable
     /// <summary>The sender has aborted the stream, and the receiver need not wait for more.</summary>
     public const byte Aborted = 2;
 
-    /// <summary>The block ends, and is stored as in a table (<see cref="Storage.Table.BlockCodec"/>). It needs feature level 4.</summary>
+    /// <summary>The block ends, and is stored as in a table (<see cref="Storage.Table.BlockCodec"/>).</summary>
     public const byte EndOfCompressedBlock = 3;
 
     /// <summary>A stream without progress for this long has ended. At the slowest rate, a part waits for most of it.</summary>

@@ -1,7 +1,7 @@
 namespace KvStore.Core.Node.StateMachine;
 
 /// <summary>Decides whether an entry from another node may enter the log, and whether this release can apply an entry of the log.</summary>
-public static class EntryCheck
+internal static class EntryCheck
 {
     private const int KnownFlags =
         EntryHeader.FastFlag | EntryHeader.IdFlag | EntryHeader.SystemFlag | EntryHeader.LocksFlag;

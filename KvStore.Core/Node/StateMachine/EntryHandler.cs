@@ -1,3 +1,4 @@
+using KvStore.Core.Node.FastWrites.StateMachine;
 using KvStore.Core.Node.Leases.StateMachine;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using KvStore.Core.Node.FastWrites.StateMachine;
 using KvStore.Core.Node.KeyHistories.StateMachine;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;
@@ -13,7 +14,7 @@ namespace KvStore.Core.Node.StateMachine;
 /// the kind (<see cref="EntryKinds"/>). The entry has the same bytes in the WAL, on the wire to the followers, and in
 /// memory.
 /// </remarks>
-public readonly record struct EntryHeader(EntryKind Kind, bool Fast, NodeId Origin, ulong Ticks)
+internal readonly record struct EntryHeader(EntryKind Kind, bool Fast, NodeId Origin, ulong Ticks)
 {
     public const int Size = 12;
     internal const int FastFlag = 1;
@@ -67,7 +68,7 @@ public readonly record struct EntryHeader(EntryKind Kind, bool Fast, NodeId Orig
 /// The last part of a Write or Merge entry: a u16 count, then the operations as the client sent them, except that expiries are absolute. A
 /// <see cref="KeyHistoryNote"/> may follow.
 /// </summary>
-public static class EntryOperations
+internal static class EntryOperations
 {
     /// <summary>Where the operations of a Write without an id begin in the payload.</summary>
     public const int Start = EntryHeader.Size + sizeof(ushort);

@@ -5,7 +5,7 @@ using KvStore.Core.Node.KeyHistories.StateMachine;
 namespace KvStore.Core.Node.StateMachine;
 
 /// <summary>The first byte of a log entry. The class that <see cref="EntryKinds"/> names for each kind describes it.</summary>
-public enum EntryKind : byte
+internal enum EntryKind : byte
 {
     NoOp = 0,
     Write = 1,

@@ -8,7 +8,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.StateMachine;
 
 /// <summary>Why a write has no effect because of its idempotency id.</summary>
-public enum IdRefusal : byte
+internal enum IdRefusal : byte
 {
     None,
 

@@ -1,3 +1,4 @@
+using KvStore.Core.Node.FastWrites.StateMachine;
 using KvStore.Core.Node.Leases.StateMachine;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
@@ -8,7 +9,7 @@ namespace KvStore.Core.Node.StateMachine;
 /// Applies committed entries to the storage engine, each by the handler of its kind (<see cref="EntryKinds"/>). It is deterministic: it uses the entry,
 /// the partition's applied state and log time, but never a clock.
 /// </summary>
-public static class PartitionStateMachine
+internal static class PartitionStateMachine
 {
     /// <summary>The result of an entry.</summary>
     public readonly record struct Outcome(bool Applied, bool Existed, Revision Current, int FailedAt = 0)

@@ -4,7 +4,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.StateMachine;
 
 /// <summary>Why an operation of a committed write has failed. The numbers are stored with idempotency ids.</summary>
-public enum OperationFailure : byte
+internal enum OperationFailure : byte
 {
     Condition = 0,
     LeaseGone = 1,
@@ -23,7 +23,7 @@ public enum OperationFailure : byte
 
 /// <summary>What one operation of a write returns. It is stored with the idempotency id: u16 position, u8 flags (1 sum, 2 previous), those fields.</summary>
 /// <param name="Position">Of the operation in its write, from 0.</param>
-public readonly record struct ReturnedValues(int Position, long? Sum, byte[]? Previous)
+internal readonly record struct ReturnedValues(int Position, long? Sum, byte[]? Previous)
 {
     /// <summary>Returns the head, followed by the results.</summary>
     internal static byte[] Encode(ReadOnlySpan<byte> head, ReturnedValues[] results)

@@ -8,7 +8,7 @@ namespace KvStore.Core.Node.Transport;
 /// A growing array for building frame bodies. One owner reuses it for one frame after the other. A small array is not rented, unlike that of a
 /// <see cref="FrameBuffer"/>, and a large one need not be returned. So the owner can keep it forever, or give it away.
 /// </summary>
-public sealed class ByteBuffer : IBufferWriter<byte>
+internal sealed class ByteBuffer : IBufferWriter<byte>
 {
     private byte[] _bytes = [];
 

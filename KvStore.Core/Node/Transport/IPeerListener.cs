@@ -4,7 +4,7 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Core.Node.Transport;
 
 /// <summary>Receives the events of the peer connections. Any thread.</summary>
-public interface IPeerListener
+internal interface IPeerListener
 {
     /// <summary>A frame from a peer. The body is copied before the call returns.</summary>
     void OnPeerFrame(NodeId from, PeerFrame type, ulong requestId, ReadOnlySpan<byte> body);

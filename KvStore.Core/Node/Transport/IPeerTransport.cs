@@ -3,7 +3,7 @@ using KvStore.Core.Primitives;
 namespace KvStore.Core.Node.Transport;
 
 /// <summary>The three connections between two nodes, so that a heartbeat never waits behind a snapshot.</summary>
-public enum PeerLane : byte
+internal enum PeerLane : byte
 {
     /// <summary>Heartbeats, votes, acknowledgements, leadership confirmations.</summary>
     Control = 1,
@@ -16,7 +16,7 @@ public enum PeerLane : byte
 }
 
 /// <summary>The types of frames between nodes: 0x40 to 0x7f. The client protocol does not use these.</summary>
-public enum PeerFrame : byte
+internal enum PeerFrame : byte
 {
     Heartbeat = 0x40,
     Raft = 0x41,
@@ -91,7 +91,7 @@ public enum PeerFrame : byte
 }
 
 /// <summary>The network seam of a node. In production these are a few connections per peer, and in a simulation a queue.</summary>
-public interface IPeerTransport
+internal interface IPeerTransport
 {
     /// <summary>
     /// Gives a frame to the lane's outgoing queue. Copies the body, and never blocks. False if the lane is down, its queue is full, or the frame

@@ -6,7 +6,7 @@ namespace KvStore.Core.Node.Transport;
 /// Bytes that outlive the call that brought them, in a rented array (<see cref="FrameMemory"/>) or in one of their own. The handler of the event releases them,
 /// once.
 /// </summary>
-public sealed class PooledBytes
+internal sealed class PooledBytes
 {
     private readonly byte[] _array;
     private readonly bool _isRented;

@@ -6,4 +6,4 @@ namespace KvStore.Core.Storage.Wal;
 /// <param name="GatheredNs">When its first record was submitted.</param>
 /// <param name="SyncedNs">When its sync ended.</param>
 /// <param name="Records">The number of its records.</param>
-public readonly record struct BatchTimes(WalAddress Start, WalAddress End, long GatheredNs, long SyncedNs, int Records);
+internal readonly record struct BatchTimes(WalAddress Start, WalAddress End, long GatheredNs, long SyncedNs, int Records);

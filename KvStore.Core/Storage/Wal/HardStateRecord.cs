@@ -3,4 +3,4 @@ using KvStore.Core.Primitives;
 namespace KvStore.Core.Storage.Wal;
 
 /// <summary>The state that a Raft group must never forget. <paramref name="Vote"/> is a replica id, or 0 for none.</summary>
-public readonly record struct HardStateRecord(Term Term, ulong Vote, LogIndex Commit);
+internal readonly record struct HardStateRecord(Term Term, ulong Vote, LogIndex Commit);

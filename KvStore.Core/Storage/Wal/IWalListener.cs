@@ -5,7 +5,7 @@ namespace KvStore.Core.Storage.Wal;
 /// <summary>
 /// Receives the events of the WAL. All calls come from threads of the log. They must not block or throw, and should only post an event to the owner.
 /// </summary>
-public interface IWalListener
+internal interface IWalListener
 {
     /// <summary>Everything up to <paramref name="through"/> survives a power cut. Strictly increasing.</summary>
     void OnDurable(Lsn through);

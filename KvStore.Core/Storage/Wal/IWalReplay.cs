@@ -7,7 +7,7 @@ namespace KvStore.Core.Storage.Wal;
 /// calls have the hard states from the start of the first replayed segment. Their LSN is the last one before that segment. The
 /// records can be read at the given addresses when the log is open.
 /// </summary>
-public interface IWalReplay
+internal interface IWalReplay
 {
     /// <summary>Entries up to <paramref name="through"/> were in older segments, which were dropped or skipped. Comes with the first hard states.</summary>
     void OnRecycled(PartitionId partition, LogIndex through)

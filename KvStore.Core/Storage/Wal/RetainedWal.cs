@@ -4,7 +4,7 @@ namespace KvStore.Core.Storage.Wal;
 /// Replays the log as the start found it, including the segments that the start skipped, while the log is in use. It verifies what a start verifies. The
 /// log recycles nothing from the first step until <see cref="Dispose"/>, so the addresses stay valid. One thread at a time may use it.
 /// </summary>
-public sealed class RetainedWal : IDisposable
+internal sealed class RetainedWal : IDisposable
 {
     private readonly LogScan _scan;
     private readonly int _skipped;

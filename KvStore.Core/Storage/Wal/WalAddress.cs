@@ -3,7 +3,7 @@ namespace KvStore.Core.Storage.Wal;
 /// <summary>
 /// Where a record can be read back: segment number in the upper 32 bits, byte offset in the lower. Valid until its segment is recycled; 0 is "nowhere".
 /// </summary>
-public readonly record struct WalAddress(ulong Value)
+internal readonly record struct WalAddress(ulong Value)
 {
     public static readonly WalAddress None;
 

@@ -5,7 +5,7 @@ using KvStore.Core.Primitives;
 namespace KvStore.Core.Storage.Wal;
 
 /// <summary>Reads a whole log that no node has open, in the same way as recovery. Changes nothing.</summary>
-public static class WalInspection
+internal static class WalInspection
 {
     /// <summary>Describes the directory. Corruption is part of the report. In this case, the groups are those before the first corruption.</summary>
     /// <exception cref="WalRefusedException">Of a newer format, or segments of several nodes.</exception>
@@ -120,7 +120,7 @@ public static class WalInspection
 /// <param name="Identity">Whose log it is, according to the oldest readable header.</param>
 /// <param name="TornBytes">The unsynced tail of a crash. This is normal, and the next start cuts it off.</param>
 /// <param name="Problems">All corruption, in the order of the log. A node starts only if there is none.</param>
-public sealed record WalReport(
+internal sealed record WalReport(
     WalIdentity Identity, IReadOnlyList<SegmentReport> Segments, IReadOnlyList<GroupReport> Groups, long Records, Lsn LastLsn, long TornBytes,
     IReadOnlyList<StorageProblem> Problems)
 {
@@ -129,9 +129,9 @@ public sealed record WalReport(
 
 /// <summary>A segment file.</summary>
 /// <param name="UsedBytes">Where its last whole batch ends.</param>
-public sealed record SegmentReport(ulong Number, Lsn FirstLsn, long Bytes, long UsedBytes);
+internal sealed record SegmentReport(ulong Number, Lsn FirstLsn, long Bytes, long UsedBytes);
 
 /// <summary>What the log says about a Raft group.</summary>
 /// <param name="Vote">The replica that got the vote in the term, 0 for none.</param>
 /// <param name="First">The first entry that the log holds, 0 for none.</param>
-public sealed record GroupReport(PartitionId Id, Term Term, ulong Vote, LogIndex Commit, LogIndex First, LogIndex Last);
+internal sealed record GroupReport(PartitionId Id, Term Term, ulong Vote, LogIndex Commit, LogIndex First, LogIndex Last);

@@ -1,6 +1,6 @@
 namespace KvStore.Core.Storage.Wal;
 
-public sealed class WalOptions
+internal sealed class WalOptions
 {
     /// <summary>The size of a segment file in bytes, a multiple of 4,096. A submission that does not fit gets its own, larger segment.</summary>
     public int SegmentBytes { get; init; } = 64 << 20;

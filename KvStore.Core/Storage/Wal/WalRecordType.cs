@@ -1,7 +1,7 @@
 namespace KvStore.Core.Storage.Wal;
 
 /// <summary>What a record of the log says. The numbers are on disk and never change their meaning.</summary>
-public enum WalRecordType : byte
+internal enum WalRecordType : byte
 {
     /// <summary>A Raft log entry: term, index, data.</summary>
     Entry = 1,

@@ -6,14 +6,14 @@ namespace KvStore.Core.Storage.Wal;
 /// The result of opening a log. <see cref="Log"/> is null if the log is corrupt before its tail. Then no file was changed, everything that was
 /// replayed is void, and the node must not vote with this log.
 /// </summary>
-public sealed record WalRecovery(WriteAheadLog? Log, WalRecoveryReport Report)
+internal sealed record WalRecovery(WriteAheadLog? Log, WalRecoveryReport Report)
 {
     /// <summary>Replays the segments that were skipped. Null if there are none.</summary>
     public RetainedWal? History { get; init; }
 }
 
 /// <summary>What recovery found.</summary>
-public sealed record WalRecoveryReport
+internal sealed record WalRecoveryReport
 {
     /// <summary>The segments that were replayed. 0 for a new log.</summary>
     public required int SegmentsRead { get; init; }
@@ -43,7 +43,7 @@ public sealed record WalRecoveryReport
 /// <param name="From">The first LSN that cannot be read.</param>
 /// <param name="KnownDurable">The highest LSN that the log says was durable. Below <paramref name="From"/>, if it says nothing of what cannot be read.</param>
 /// <param name="What">For the operator.</param>
-public sealed record WalCorruption(string Path, long Offset, Lsn From, Lsn KnownDurable, string What)
+internal sealed record WalCorruption(string Path, long Offset, Lsn From, Lsn KnownDurable, string What)
 {
     public override string ToString() => KnownDurable < From
         ? $"{Path} at {Offset}: {What}; records from LSN {From} on may be lost"
@@ -51,11 +51,11 @@ public sealed record WalCorruption(string Path, long Offset, Lsn From, Lsn Known
 }
 
 /// <summary>The files belong to another node or cluster, or a newer release wrote them. Nothing was changed.</summary>
-public sealed class WalRefusedException(string message) : Exception(message)
+internal sealed class WalRefusedException(string message) : Exception(message)
 {
     public static WalRefusedException Unknown(WalRecordType type, Lsn lsn) =>
         new($"the log holds a record of type {(byte)type} at LSN {lsn}, which this release does not know: install the newer release that wrote it");
 }
 
 /// <summary>The log has stopped after a failed write or sync. The inner exception is the cause.</summary>
-public sealed class WalFailedException(Exception cause) : IOException($"the write-ahead log has failed: {cause.Message}", cause);
+internal sealed class WalFailedException(Exception cause) : IOException($"the write-ahead log has failed: {cause.Message}", cause);

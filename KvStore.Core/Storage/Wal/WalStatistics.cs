@@ -1,4 +1,4 @@
 namespace KvStore.Core.Storage.Wal;
 
 /// <summary>Totals since the log was opened.</summary>
-public readonly record struct WalStatistics(long Batches, long BytesWritten, long SegmentsOpened, long SegmentsRecycled);
+internal readonly record struct WalStatistics(long Batches, long BytesWritten, long SegmentsOpened, long SegmentsRecycled);

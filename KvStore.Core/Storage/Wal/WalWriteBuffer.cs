@@ -6,7 +6,7 @@ namespace KvStore.Core.Storage.Wal;
 /// Gathers encoded records for one <see cref="WriteAheadLog.Submit"/>. One shard owns the buffer, and uses it again and again. Not thread-safe. All
 /// records of a buffer become durable together, or none does.
 /// </summary>
-public sealed class WalWriteBuffer
+internal sealed class WalWriteBuffer
 {
     private const int InitialBytes = 16 * 1024;
     private const int KeptBytes = 1 << 20;

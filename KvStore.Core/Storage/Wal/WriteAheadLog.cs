@@ -13,7 +13,7 @@ namespace KvStore.Core.Storage.Wal;
 /// Submission never waits for the disk, and the log sets no limit. So callers must check <see cref="PendingBytes"/>, and refuse work before they
 /// submit it. docs/reference/storage-format.md, 'Write-ahead log', describes format and recovery.
 /// </remarks>
-public sealed class WriteAheadLog : IDisposable
+internal sealed class WriteAheadLog : IDisposable
 {
     private readonly SubmissionQueue _queue;
     private readonly SegmentSet _segments;

@@ -69,7 +69,7 @@ internal static class LeaseRoutes
     {
         var (topology, prefix) = (request.Calls.Topology, request.Bytes(Parameters.Prefix) ?? []);
         if (prefix.Length > 0) Require.Key(prefix, Outcome.None);
-        var leases = await LeaseListing.ListAsync(topology.Level, topology.PartitionCount, prefix, request.Calls.LeasesAsync);
+        var leases = await LeaseListing.ListAsync(topology.PartitionCount, prefix, request.Calls.LeasesAsync);
         await request.Calls.LeaveLoopForAsync(leases.Sum(lease => 200L + lease.Name.Length + lease.Value.Length));
         var body = new ArrayBufferWriter<byte>();
         foreach (var lease in leases)

@@ -1,4 +1,5 @@
 using System.Text;
+using KvStore.Core.Rollouts;
 using KvStore.Daemon.Listeners.Http;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;

@@ -33,7 +33,7 @@ internal static class UsageRoutes
         var topology = request.Calls.Topology;
         if (!request.Connection.Reservation.TryAdd(SizesReply.AllPartsBytes)) throw ApiErrors.NoMemory();
         var survey = await SizeSurvey.RunAsync(
-            topology.Level, topology.PartitionCount, request.Bytes(Parameters.Prefix) ?? [], request.Get(s_limit) ?? SizeSurvey.DefaultFolders, async part =>
+            topology.PartitionCount, request.Bytes(Parameters.Prefix) ?? [], request.Get(s_limit) ?? SizeSurvey.DefaultFolders, async part =>
             {
                 if (request.Connection.HasEnded) throw ApiErrors.Closing();
                 var reply = await request.Calls.SizesAsync(part);
@@ -49,7 +49,6 @@ internal static class UsageRoutes
 
     private static async ValueTask<HttpResponse> ActivityAsync(ApiRequest request)
     {
-        ActivityDocument.RequireSupport(request.Calls.Topology.Level);
         using var document = ActivityDocument.Json(await request.Calls.ActivityAsync(), request.Node.Names);
         return HttpResponse.Json(document.Finish());
     }

@@ -1,7 +1,6 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Cluster.Documents;
 using KvStore.Protocol.Client;
-using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Cluster;
 
@@ -17,20 +16,8 @@ internal sealed class ClusterCaCommand() : CtlCommand("ca", "print the CA certif
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
         await using var client = await context.ConnectAsync();
-        var pem = await AskAsync(client, context.Interrupted);
+        var pem = await client.Admin.CaCertificatesAsync(cancellation: context.Interrupted);
         context.Print(AuthorityDocument.Json(pem), pem);
         return ExitCode.Done;
-    }
-
-    private static async Task<string> AskAsync(KvClient client, CancellationToken interrupted)
-    {
-        try
-        {
-            return await client.Admin.CaCertificatesAsync(cancellation: interrupted);
-        }
-        catch (KvException e) when (e.Code == KvError.InvalidRequest)
-        {
-            throw new KvException(e.Code, "this node runs an older release, which has no HTTP API") { Advice = "upgrade it, or ask another node" };
-        }
     }
 }

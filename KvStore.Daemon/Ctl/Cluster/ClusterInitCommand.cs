@@ -1,7 +1,6 @@
 using System.CommandLine;
 using System.Numerics;
 using KvStore.Daemon.Ctl.Cluster.Documents;
-using KvStore.Daemon.Ctl.Cluster.Legacy;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
@@ -26,12 +25,9 @@ internal sealed class ClusterInitCommand : CtlCommand
     private readonly Option<bool> _ifAbsent = Symbols.Flag("--if-absent",
         "succeed without a change if this node is already in a cluster that matches --partitions and --secured");
 
-    private readonly InitWithNodes _legacy;
-
     public ClusterInitCommand() : base("init", "bootstrap a new cluster and print an invitation", "sudo kvctl cluster init")
     {
         AddOptions(_size, _partitions, _address, _secured, _ifAbsent);
-        _legacy = new InitWithNodes(this, _size, _address, _secured);
     }
 
     public override string Details =>
@@ -42,7 +38,6 @@ internal sealed class ClusterInitCommand : CtlCommand
 
     public override Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
-        if (_legacy.IsAsked(parse)) return _legacy.RunAsync(parse, context, parse.GetValue(_partitions));
         var request = new InitRequest
         {
             Size = (ushort)(parse.GetValue(_size) ?? 0),

@@ -9,8 +9,6 @@ internal sealed class ClusterRebuildCommand : ChangeCommand
     public ClusterRebuildCommand()
         : base("rebuild", "rebuild the replicas of all nodes that are down", "kvctl cluster rebuild --plan")
     {
-        // Scripts for release 0.4 use this name. The help and the completions do not list it.
-        Aliases.Add("repair");
     }
 
     protected override ChangeRequest RequestOf(ParseResult parse) => new ChangeRequest.Rebuild([]);

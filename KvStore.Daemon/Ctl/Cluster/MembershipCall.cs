@@ -1,11 +1,11 @@
 using System.CommandLine;
 using System.Diagnostics;
+using KvStore.Core.Health;
 using KvStore.Daemon.Ctl.Cluster.Documents;
 using KvStore.Daemon.Ctl.Cluster.Operations;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Cluster;

@@ -1,9 +1,9 @@
 using System.CommandLine;
+using KvStore.Core.Health;
 using KvStore.Daemon.Ctl.Cluster.Documents;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Daemon.Reporting;
-using KvStore.Protocol.Health;
 
 namespace KvStore.Daemon.Ctl.Cluster;
 

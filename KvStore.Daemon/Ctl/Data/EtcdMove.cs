@@ -33,8 +33,6 @@ internal sealed class EtcdMove(KvClient client, EtcdExport export, byte[] prefix
     /// <summary>If so, it does not look for surplus keys.</summary>
     public bool IsQuiet { get; init; }
 
-    private bool HasLevel => client.KnownTopology!.Level.Number >= FeatureLevel.EtcdImports;
-
     /// <summary>The end of each lease may take another revision in etcd, after the export.</summary>
     private long FinalRevision => export.Revision + export.LeasedKeys + ResumeMargin;
 
@@ -42,7 +40,7 @@ internal sealed class EtcdMove(KvClient client, EtcdExport export, byte[] prefix
     public async ValueTask<WriteOperation> OperationOfAsync(WriteOperation put)
     {
         if (_raised == 0) await RaiseAsync();
-        var keepsOrigin = export.Revision > 0 && HasLevel && !_lacksMajority;
+        var keepsOrigin = export.Revision > 0 && !_lacksMajority;
         return keepsOrigin ? EtcdImportOperations.WithOrigin(put, export.LastOrigin) : put;
     }
 
@@ -69,15 +67,7 @@ internal sealed class EtcdMove(KvClient client, EtcdExport export, byte[] prefix
         await ReportAsync(hasUnreadLines: false);
     }
 
-    private bool MayRaise()
-    {
-        if (export.Revision == 0 || _cannotRaise) return false;
-        if (HasLevel) return true;
-        GiveUp(
-            $"the cluster is below feature level {FeatureLevel.EtcdImports}",
-            "Upgrade all nodes and run 'sudo kvctl cluster finalize-upgrade'");
-        return false;
-    }
+    private bool MayRaise() => export.Revision != 0 && !_cannotRaise;
 
     private async Task RaiseAsync(long revision, bool isPlan = false)
     {

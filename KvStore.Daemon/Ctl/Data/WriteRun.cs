@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using KvStore.Core.Timelines;
 using KvStore.Daemon.Ctl.Data.Queries;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Framework.Input;
@@ -6,7 +7,6 @@ using KvStore.Daemon.Ctl.Framework.Output;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
-using KvStore.Protocol.Tracing;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Data;

@@ -1,11 +1,11 @@
 using System.CommandLine;
+using KvStore.Core.Health;
 using KvStore.Daemon.Ctl.Diagnose.Doctor;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Framework.Help;
 using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
-using KvStore.Protocol.Health;
 
 namespace KvStore.Daemon.Ctl.Diagnose;
 

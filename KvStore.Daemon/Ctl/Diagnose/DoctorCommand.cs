@@ -61,7 +61,7 @@ internal sealed class DoctorCommand() : CtlCommand("doctor", "check this host an
 
     private static async Task<bool> LacksHistoryAsync(KvClient client, TopologyReply topology, CancellationToken cancellation)
     {
-        if (topology.Level.Number < FeatureLevel.ManualChanges || topology.Leaders[KeyPartition.Of([], topology.PartitionCount)] == 0) return false;
+        if (topology.Leaders[KeyPartition.Of([], topology.PartitionCount)] == 0) return false;
         try
         {
             return (await (await client.HistoryReaderAsync(cancellation)).PoliciesAsync(default)).Policies.IsEmpty;

@@ -42,7 +42,7 @@ internal sealed class LeasesCommand : CtlCommand
         await using var client = await context.ConnectToAllAsync();
         var topology = client.KnownTopology!;
         var leases = await LeaseListing.ListAsync(
-            topology.Level, topology.PartitionCount, prefix, page => client.Admin.LeasesAsync(page, cancellation: context.Interrupted).AsTask());
+            topology.PartitionCount, prefix, page => client.Admin.LeasesAsync(page, cancellation: context.Interrupted).AsTask());
         if (owner is not null) leases.RemoveAll(lease => lease.Owner != owner);
         if (revokes) return await RevokeAsync(client, leases, parse.GetValue(_force), context.ToTheEnd());
         if (!context.Settings.Json) context.Print(LeaseDocument.Table(leases));

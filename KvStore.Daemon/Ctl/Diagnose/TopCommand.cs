@@ -1,10 +1,10 @@
 using System.CommandLine;
+using KvStore.Core.Health;
 using KvStore.Daemon.Ctl.Diagnose.Documents;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Shared.Live;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
@@ -37,7 +37,6 @@ internal sealed class TopCommand : CtlCommand
     private static async Task<int> ShowActivityAsync(CtlContext context, bool byKey)
     {
         await using var client = await context.ConnectToAllAsync();
-        ActivityDocument.RequireSupport(client.KnownTopology!.Level);
         var view = new LiveView<ActivityReply>(context, now => ActivityDocument.Json(now, Names()), (now, _) => ActivityDocument.Text(now, Names(), byKey));
         return await view.RunAsync(end => client.AskAsync(Target.AnyNode, new OtherRequest(FrameType.Activity), ActivityReply.Decode, default, end).AsTask());
 

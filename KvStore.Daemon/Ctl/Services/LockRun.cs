@@ -1,12 +1,12 @@
 using System.Diagnostics;
 using System.Globalization;
+using KvStore.Core.Health;
+using KvStore.Core.Rollouts;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Framework.Children;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
-using KvStore.Protocol.Services;
 
 namespace KvStore.Daemon.Ctl.Services;
 

@@ -1,9 +1,9 @@
 using System.Net.Sockets;
 using System.Security.Cryptography;
+using KvStore.Core.Rollouts;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl.Framework.Children;
 using KvStore.Daemon.Systemd;
-using KvStore.Protocol.Services;
 
 namespace KvStore.Daemon.Ctl.Services;
 

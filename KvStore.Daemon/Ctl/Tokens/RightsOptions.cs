@@ -30,14 +30,6 @@ internal sealed class RightsOptions
     public Option<string[]> ReadPrefixes { get; } =
         Symbols.Repeated("--read-prefix", "PREFIX", "let the token only read keys with this prefix");
 
-    /// <summary>An older node would take the request for malformed, and name no remedy.</summary>
-    /// <exception cref="KvException">A member may run an older release.</exception>
-    public static async Task RequireSupportAsync(KvClient client, string feature, CancellationToken interrupted)
-    {
-        var topology = await client.Admin.TopologyAsync(cancellation: interrupted);
-        topology.Level.RequireSupport(FeatureLevel.EditableRights, feature);
-    }
-
     /// <summary>Returns the token with what the options name. The rest stays.</summary>
     /// <exception cref="UsageException">The role takes no prefixes.</exception>
     /// <exception cref="KvException">No token can have the resulting prefixes.</exception>

@@ -7,6 +7,7 @@ using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Tokens;
 
@@ -49,10 +50,8 @@ internal sealed class TokenCreateCommand : AdminCommand
         await using var client = await context.ConnectAsync();
         var known = await client.Admin.TokensAsync(cancellation: context.Interrupted);
         TokenName.RefuseSecret(name, known, KvError.InvalidRequest);
-        var nowMs = TokenSurvey.NowMs(client, known);
+        var nowMs = known.TimeMs;
         if (parse.GetValue(_expires) is { } lifetime) token = token with { EndsMs = TokenLine.EndOf(lifetime, nowMs) };
-        if (token.ReadPrefixes.Count > 0)
-            await RightsOptions.RequireSupportAsync(client, "read prefixes", context.Interrupted);
         if (known.Tokens.FirstOrDefault(other => other.Name == name) is { } existing)
         {
             if (!parse.GetValue(_ifAbsent)) throw Exists(name, "");

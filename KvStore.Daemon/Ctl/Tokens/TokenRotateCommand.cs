@@ -36,7 +36,7 @@ internal sealed class TokenRotateCommand : AdminCommand
         TokenName.RefuseSecret(parse.GetRequiredValue(_name), survey.Known, KvError.NotFound);
         var token = survey.Find(parse.GetRequiredValue(_name));
         if (token.Name == AccessToken.Anybody) throw new KvException(KvError.InvalidRequest, "the token anybody has no secret", Outcome.NotApplied);
-        var nowMs = TokenSurvey.NowMs(client, survey.Known);
+        var nowMs = survey.Known.TimeMs;
         var hasExpired = token.EndsMs != 0 && token.EndsMs <= nowMs;
         if (hasExpired && parse.GetValue(_expires) is null)
             throw new KvException(KvError.ConditionFailed, $"the token {token.Name} expired at {EndOf(token)}", Outcome.NotApplied)

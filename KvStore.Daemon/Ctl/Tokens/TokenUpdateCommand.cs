@@ -1,11 +1,11 @@
 using System.CommandLine;
+using KvStore.Core.Health;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Framework.Input;
 using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Daemon.Ctl.Tokens.Documents;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
@@ -54,7 +54,6 @@ internal sealed class TokenUpdateCommand : AdminCommand
             : parse.GetValue(_noReadPrefix) ? seen with { ReadPrefixes = [] }
             : seen;
         var wanted = _rights.ApplyTo(WithAdditions(kept, parse), parse);
-        await RightsOptions.RequireSupportAsync(client, "updates of tokens", interrupted);
         await RightsOptions.CheckNewPrefixesAsync(client, wanted, seen, context);
         Doubt.Refuse(DoubtOfSwap(seen, wanted, survey), context);
 

@@ -1,5 +1,4 @@
 using KvStore.Daemon.Reporting;
-using KvStore.Daemon.Reporting.Legacy;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Tool;
@@ -11,15 +10,13 @@ internal static class VersionDocument
 
     public static DocumentWriter Json() => new DocumentWriter(Schema, ok: true)
         .Text("release", BuildInfo.Version)
-        .Number("protocol", ProtocolVersion.Max)
-        .Text(OldFields.Version.Name, BuildInfo.Version);
+        .Number("protocol", ProtocolVersion.Max);
 
     public static string JsonSchema() => Shape.Document(
         Schema, ok: true, "The version of this build of kvctl.",
         [
             new("release", Shape.Text, "the version of the product"),
             new("protocol", Shape.Integer, "the newest version of the wire protocol it speaks"),
-            OldFields.Version,
         ]);
 
     public static string Text() => $"kvctl {BuildInfo.Version} (protocol {ProtocolVersion.Max})\n";

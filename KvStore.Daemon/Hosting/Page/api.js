@@ -93,8 +93,7 @@ export const whoami = async () => {
   if (answer.status === 404) return null;
   const [identity] = documentsOf(answer);
   const writePrefixes = identity.prefixes.map(fromField);
-  // Behind a load balancer, an older node may answer.
-  const readPrefixes = (identity.read_prefixes ?? []).map(fromField);
+  const readPrefixes = identity.read_prefixes.map(fromField);
   return { ...identity, writePrefixes, prefixes: [...writePrefixes, ...readPrefixes] };
 };
 

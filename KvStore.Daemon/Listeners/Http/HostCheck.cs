@@ -9,7 +9,7 @@ namespace KvStore.Daemon.Listeners.Http;
 /// </summary>
 /// <param name="ownNames">The names that the configuration and the cluster give this node. "*" stands for every name.</param>
 /// <param name="systemNames">The full names of this host. Asked only for a name that is otherwise unknown, because a name server may be slow.</param>
-public sealed class HostCheck(Func<IEnumerable<string>> ownNames, Func<Task<string[]>> systemNames)
+internal sealed class HostCheck(Func<IEnumerable<string>> ownNames, Func<Task<string[]>> systemNames)
 {
     /// <summary>These domains cannot be registered in the public DNS.</summary>
     private static readonly string[] s_privateDomains = [".localhost", ".localdomain", ".local", ".internal", ".home.arpa"];

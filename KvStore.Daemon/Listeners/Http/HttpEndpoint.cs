@@ -1,6 +1,5 @@
 using System.Net;
 using System.Net.Sockets;
-using KvStore.Daemon.Listeners.Http.Legacy;
 using Microsoft.Extensions.Logging;
 
 namespace KvStore.Daemon.Listeners.Http;
@@ -10,7 +9,7 @@ namespace KvStore.Daemon.Listeners.Http;
 /// that hangs. A client that sends slowly, too much or garbage holds one of <see cref="MaxConnections"/> slots for at most <see cref="ExchangeTimeout"/>. When
 /// all slots are taken, the oldest connection is evicted, so that health probes are still served.
 /// </summary>
-public sealed class HttpEndpoint : IAsyncDisposable
+internal sealed class HttpEndpoint : IAsyncDisposable
 {
     public const int MaxConnections = 64;
 
@@ -92,7 +91,6 @@ public sealed class HttpEndpoint : IAsyncDisposable
             await using var closing = deadline.Token.Register(connection.Socket.Dispose);
             deadline.CancelAfter(_exchangeTimeout);
             using var link = new StreamLink(connection.Socket);
-            await LenientRequests.CorrectAsync(link.Input, MaxHeadBytes);
             await _server.ServeAsync(new HttpConnection(link, (IPEndPoint)connection.Socket.LocalEndPoint!));
         }
         catch (Exception e) when (e is IOException or SocketException or ObjectDisposedException)

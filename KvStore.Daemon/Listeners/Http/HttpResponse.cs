@@ -3,7 +3,7 @@ using System.Text;
 namespace KvStore.Daemon.Listeners.Http;
 
 /// <summary>A whole response.</summary>
-public sealed record HttpResponse(int Status, string ContentType, ReadOnlyMemory<byte> Body)
+internal sealed record HttpResponse(int Status, string ContentType, ReadOnlyMemory<byte> Body)
 {
     public const string PlainText = "text/plain; charset=utf-8";
 

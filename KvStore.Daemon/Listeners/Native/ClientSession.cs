@@ -27,7 +27,6 @@ internal sealed class ClientSession : IClientConnection, IReplySink, IDisposable
     /// <summary>The time that an evicted client has to close its connection.</summary>
     private static readonly TimeSpan s_evictionTimeout = TimeSpan.FromSeconds(1);
 
-    private readonly FrameChannel _channel;
     private readonly FrameConnection _connection;
     private readonly IListenerHost _host;
     private readonly IClock _clock;
@@ -49,9 +48,9 @@ internal sealed class ClientSession : IClientConnection, IReplySink, IDisposable
 
     /// <param name="compress">Whether the client accepts compressed replies.</param>
     /// <param name="topologyVersion">The version that the client got in the handshake.</param>
-    public ClientSession(FrameChannel channel, IListenerHost host, Login login, ClientMemory memory, IClock clock, bool compress, ulong topologyVersion)
+    public ClientSession(FrameConnection connection, IListenerHost host, Login login, ClientMemory memory, IClock clock, bool compress, ulong topologyVersion)
     {
-        (_channel, _connection, _host, Login, _clock, _topologyVersion) = (channel, channel.Connection, host, login, clock, topologyVersion);
+        (_connection, _host, Login, _clock, _topologyVersion) = (connection, host, login, clock, topologyVersion);
         _replyOptions = new FrameOptions(Compress: compress);
         _address = ClientAddress.Of(_connection.Remote);
         _memory = new ClientMemory.Account(memory, _address.Host);
@@ -119,9 +118,9 @@ internal sealed class ClientSession : IClientConnection, IReplySink, IDisposable
         {
             RefuseAsOverloaded(requestId, OverloadCause.UnreadAnswers);
         }
-        else if (!_channel.TrySend(answer.Type, requestId, body, _replyOptions) && body.Length > Limits.ReplyBytes)
+        else if (!_connection.TrySend(answer.Type, requestId, body, _replyOptions) && body.Length > Limits.ReplyBytes)
         {
-            _channel.SendError(requestId, KvError.TooLarge, "the answer is larger than a frame may be: ask for less at a time");
+            _connection.SendError(requestId, KvError.TooLarge, "the answer is larger than a frame may be: ask for less at a time");
         }
     }
 
@@ -135,7 +134,7 @@ internal sealed class ClientSession : IClientConnection, IReplySink, IDisposable
     public void RefuseAsOverloaded(ulong requestId, string reason, bool hasEffect = false)
     {
         _host.NoteOverload(reason);
-        _channel.SendError(requestId, KvError.Overloaded, reason, hasEffect);
+        _connection.SendError(requestId, KvError.Overloaded, reason, hasEffect);
     }
 
     public void Tick()
@@ -143,7 +142,7 @@ internal sealed class ClientSession : IClientConnection, IReplySink, IDisposable
         var keepAlive = KeepAliveFor(SilentMs, _connection.StalledMs());
         AnnounceTopology(_host.TopologyVersion);
         CountUnread();
-        if (keepAlive == KeepAlive.Ping) _channel.TrySend(FrameType.Ping, 0, default);
+        if (keepAlive == KeepAlive.Ping) _connection.TrySend(FrameType.Ping, 0, default);
         if (keepAlive == KeepAlive.Close) Close();
     }
 
@@ -151,7 +150,7 @@ internal sealed class ClientSession : IClientConnection, IReplySink, IDisposable
     public async Task DrainAsync()
     {
         while (Pending > 0 && IsOpen) await Task.Delay(TimeSpan.FromMilliseconds(1));
-        _channel.TrySend(FrameType.Goodbye, 0, default);
+        _connection.TrySend(FrameType.Goodbye, 0, default);
     }
 
     public async Task EvictAsync()
@@ -185,7 +184,7 @@ internal sealed class ClientSession : IClientConnection, IReplySink, IDisposable
         if (Interlocked.Exchange(ref _topologyVersion, version) == version) return;
         using var body = new FrameBuffer();
         new TopologyChanged(version).Encode(body);
-        _channel.TrySend(FrameType.TopologyChanged, 0, body.Written);
+        _connection.TrySend(FrameType.TopologyChanged, 0, body.Written);
     }
 
     /// <summary>Whether to read another request. After a reply has found no memory, the client must read the others first.</summary>
@@ -212,7 +211,7 @@ internal sealed class ClientSession : IClientConnection, IReplySink, IDisposable
         _host.CountFrameReceived();
         var hasEffect = frame.Type.HasEffect();
         var message = _host.NoteOverload(OverloadCause.Memory, hasEffect ? RequestKind.Put : RequestKind.Get);
-        _channel.SendError(frame.RequestId, KvError.Overloaded, message, hasEffect);
+        _connection.SendError(frame.RequestId, KvError.Overloaded, message, hasEffect);
         return true;
     }
 
@@ -222,17 +221,17 @@ internal sealed class ClientSession : IClientConnection, IReplySink, IDisposable
         switch (frame.Type)
         {
             case FrameType.Ping:
-                _channel.TrySend(FrameType.Pong, frame.RequestId, default);
+                _connection.TrySend(FrameType.Pong, frame.RequestId, default);
                 return true;
             case FrameType.Pong:
                 _probe.OnPong(StandingQueue.TargetNs(_host.BaseWriteNs), _clock.BootTimeNs);
                 return true;
             case FrameType.Hello:
-                _channel.SendError(0, KvError.InvalidRequest, "a second Hello");
+                _connection.SendError(0, KvError.InvalidRequest, "a second Hello");
                 return false;
             case var _ when frame.RequestId == 0:
                 // An error with id 0 says that the connection is being closed.
-                _channel.SendError(0, KvError.InvalidRequest, "a request with id 0");
+                _connection.SendError(0, KvError.InvalidRequest, "a request with id 0");
                 return false;
             default:
                 return Submit(frame);
@@ -249,7 +248,7 @@ internal sealed class ClientSession : IClientConnection, IReplySink, IDisposable
         {
             var (id, hasEffect) = (frame.RequestId, frame.Type.HasEffect());
             if (isEvicted) RefuseAsOverloaded(id, "this connection ends, because clients of another host need its connection slot", hasEffect);
-            else _channel.SendError(id, KvError.DeadlineExceeded, "too many earlier requests of the connection were not answered in time", hasEffect);
+            else _connection.SendError(id, KvError.DeadlineExceeded, "too many earlier requests of the connection were not answered in time", hasEffect);
             Interlocked.Decrement(ref _pending);
             return true;
         }
@@ -261,7 +260,7 @@ internal sealed class ClientSession : IClientConnection, IReplySink, IDisposable
         {
             // The token has ended, or the cluster has been secured, and a client with a token reconnects. A Goodbye
             // would claim that earlier requests in flight have no effect.
-            if (Pending == 1) _channel.TrySend(FrameType.Goodbye, 0, default);
+            if (Pending == 1) _connection.TrySend(FrameType.Goodbye, 0, default);
             Interlocked.Decrement(ref _pending);
             return false;
         }
@@ -269,7 +268,7 @@ internal sealed class ClientSession : IClientConnection, IReplySink, IDisposable
         var isPoll = frame.Type == FrameType.Changes;
         if (isPoll) Interlocked.Decrement(ref _pending);
         var nowNs = _clock.BootTimeNs;
-        if (frame.Type == FrameType.Write && Pending > 1 && _probe.OnWrite(nowNs)) _channel.TrySend(FrameType.Ping, 0, default);
+        if (frame.Type == FrameType.Write && Pending > 1 && _probe.OnWrite(nowNs)) _connection.TrySend(FrameType.Ping, 0, default);
         var context = new RequestContext
         {
             Sink = isPoll ? _polls ??= new PollSink(this) : this,
@@ -283,7 +282,7 @@ internal sealed class ClientSession : IClientConnection, IReplySink, IDisposable
             Client = _address,
             Trace = frame.Trace,
         };
-        _channel.Submit(_host, new RequestFrame { Type = frame.Type, Body = body.Span, Context = context });
+        _host.Handle(new RequestFrame { Type = frame.Type, Body = body.Span, Context = context });
         return true;
     }
 

@@ -19,34 +19,41 @@ internal sealed class HelloHandler(IListenerHost host, ConnectionLimits limits, 
     /// <summary>Returns when the connection has ended or was refused. The caller closes it.</summary>
     /// <exception cref="WireException">The caller has violated the protocol.</exception>
     /// <param name="local">Null unless the caller is at the local socket.</param>
-    public async Task ServeAsync(FrameChannel channel, LocalPeer? local)
+    public async Task ServeAsync(FrameConnection connection, LocalPeer? local, bool isTls12)
     {
-        var connection = channel.Connection;
-        if (await ReadHelloAsync(channel) is not { } hello)
+        if (await ReadHelloAsync(connection) is not { } hello)
         {
             if (connection.WantedOtherKey) host.NoteRefusal(connection.RemoteName, "it expects the key of another cluster, or a retired one");
             return;
         }
 
+        // Nodes and clients use the same port, and only the Hello tells them apart.
+        if (isTls12 && !TlsPolicy.AllowsTls12(hello))
+        {
+            const string refusal = "nodes must use TLS 1.3 with each other";
+            host.NoteRefusal(connection.RemoteName, refusal);
+            throw new WireException(WireError.Malformed, refusal);
+        }
+
         if (hello.Role == ConnectionRole.Client && hello.Incarnation != 0) NoteClone(hello, connection.RemoteName);
         if (ProtocolVersion.Choose(hello.MinVersion, hello.MaxVersion) == 0)
         {
-            channel.SendError(
+            connection.SendError(
                 0, KvError.UnsupportedVersion,
                 $"this node speaks protocol versions {ProtocolVersion.Min} to {ProtocolVersion.Max}, the caller {hello.MinVersion} to {hello.MaxVersion}");
         }
-        else if (hello.Role == ConnectionRole.Peer) await ServePeerAsync(channel, hello);
-        else await ServeClientAsync(channel, hello, local);
+        else if (hello.Role == ConnectionRole.Peer) await ServePeerAsync(connection, hello);
+        else await ServeClientAsync(connection, hello, local);
     }
 
-    private static async Task<Hello?> ReadHelloAsync(FrameChannel channel)
+    private static async Task<Hello?> ReadHelloAsync(FrameConnection connection)
     {
         Hello? hello = null;
-        await FrameReceiver.RunAsync(channel.Connection, (in Frame frame) =>
+        await FrameReceiver.RunAsync(connection, (in Frame frame) =>
         {
             using var body = FrameBody.Open(frame, Limits.HandshakeFrameBytes);
             if (frame.Type != FrameType.Hello) throw new WireException(WireError.Malformed, "the first frame must be a Hello");
-            hello = channel.HelloOf(body.Span);
+            hello = Hello.Decode(body.Span);
             return false;
         });
         return hello;
@@ -59,13 +66,12 @@ internal sealed class HelloHandler(IListenerHost host, ConnectionLimits limits, 
             log.LogWarning("an unauthenticated process at {Remote} claims to be this node: if it runs on a cloned directory, it stops now", remote);
     }
 
-    private async Task ServePeerAsync(FrameChannel channel, Hello hello)
+    private async Task ServePeerAsync(FrameConnection connection, Hello hello)
     {
-        var connection = channel.Connection;
         if (host.Links is not { } links)
         {
             var (code, message) = host.WhyNot;
-            channel.SendError(0, code, message);
+            connection.SendError(0, code, message);
             return;
         }
 
@@ -89,25 +95,25 @@ internal sealed class HelloHandler(IListenerHost host, ConnectionLimits limits, 
         await links.RunAsync(connection, peer.Lane, peer.Start);
     }
 
-    private async Task ServeClientAsync(FrameChannel channel, Hello hello, LocalPeer? local)
+    private async Task ServeClientAsync(FrameConnection connection, Hello hello, LocalPeer? local)
     {
-        var connection = channel.Connection;
         var self = host.Introduce();
         if (hello.ClusterId != 0 && hello.ClusterId != self.ClusterId)
         {
-            channel.SendError(0, KvError.WrongCluster, $"this node belongs to cluster {self.ClusterId:x32}, not {hello.ClusterId:x32}");
+            connection.SendError(0, KvError.WrongCluster, $"this node belongs to cluster {self.ClusterId:x32}, not {hello.ClusterId:x32}");
             return;
         }
 
         var identity = FixedIdentityOf(connection, hello);
-        if ((identity is { } known ? Login.Fixed(host, known, connection.RemoteName) : Authenticate(channel, hello)) is not { } login) return;
+        if ((identity is { } known ? Login.Fixed(host, known, connection.RemoteName) : Authenticate(connection, hello)) is not { } login) return;
         if (local is not null) login.SetAuthor(local.AuthorOn(host.Name, hello.User));
         else if (login.Principal is { Identity: Identity.Member, Author: { } author })
             login.SetAuthor(OperatorOf(hello, author));
 
         var ack = AckFor(identity, self);
         var compress = (hello.Features & Features.AcceptsLz4) != 0;
-        using var session = new ClientSession(channel, host, login, limits.Memory, clock, compress, ack.TopologyVersion)
+        using var session = new ClientSession(
+            connection, host, login, limits.Memory, clock, compress, ack.TopologyVersion)
         {
             WriteOrigin = hello.WriteOrigin,
             IsRestore = RestoreGate.Admits(hello),
@@ -125,7 +131,7 @@ internal sealed class HelloHandler(IListenerHost host, ConnectionLimits limits, 
             using (var body = new FrameBuffer())
             {
                 ack.Encode(body);
-                channel.TrySend(FrameType.HelloAck, 0, body.Written);
+                connection.TrySend(FrameType.HelloAck, 0, body.Written);
             }
 
             connection.FrameLimit = hasSlot ? Limits.FrameBytes : MaxFrameBytesWithoutSlot;
@@ -155,18 +161,28 @@ internal sealed class HelloHandler(IListenerHost host, ConnectionLimits limits, 
     }
 
     /// <summary>Returns null after it has sent the refusal.</summary>
-    private Login? Authenticate(FrameChannel channel, Hello hello)
+    private Login? Authenticate(FrameConnection connection, Hello hello)
     {
-        var connection = channel.Connection;
         var login = Login.Authenticate(host, connection.RemoteName, hello.AuthProof, connection.IsEncrypted ? connection.Key : null, log, out var failure);
         if (login is not null) return login;
         var code = failure == LoginFailure.NoTokensYet ? KvError.Unavailable : KvError.Unauthorized;
-        var refusal = ErrorReply.Refusal(code, channel.MessageFor(failure), isWrite: false);
+        var refusal = ErrorReply.Refusal(code, MessageFor(failure), isWrite: false);
 
         // After a refused handshake, released clients ask another node only if the code is Unauthorized.
-        channel.SendError(0, failure == LoginFailure.StaleTokens ? refusal with { Retryable = true } : refusal);
+        connection.SendError(0, failure == LoginFailure.StaleTokens ? refusal with { Retryable = true } : refusal);
         return null;
     }
+
+    private static string MessageFor(LoginFailure failure) => failure switch
+    {
+        LoginFailure.NoToken => "this cluster needs a token: use the connection string that "
+            + "'sudo kvctl token create NAME' prints on the host of a node. On that host, 'sudo kvctl' needs no token",
+        LoginFailure.InvalidToken => "this token is unknown, revoked or expired",
+        LoginFailure.NoTokensYet => Login.NoTokensYet,
+        LoginFailure.StaleTokens => Login.StaleTokens,
+        _ => "this secret came without encryption, so treat it as leaked. "
+            + "Rotate it, and use the whole kvd:// connection string",
+    };
 
     /// <summary>A probe learns only which node this is. A local operator also gets the credentials for the other members.</summary>
     private HelloAck AckFor(Identity? identity, HelloAck self) => identity switch

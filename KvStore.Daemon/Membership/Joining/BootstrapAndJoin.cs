@@ -66,9 +66,8 @@ internal sealed class BootstrapAndJoin(NodeLifecycle lifecycle, IPlatform platfo
     public void OnListening() => _static?.OnListening();
 
     /// <summary>Makes this node the seed of a new cluster. A repeated call with the same plan keeps the invitation valid.</summary>
-    /// <param name="clusterId">Null to draw one.</param>
     /// <exception cref="KvException">Nothing has changed.</exception>
-    public async Task InitAsync(InitRequest request, UInt128? clusterId = null)
+    public async Task InitAsync(InitRequest request)
     {
         if (lifecycle.Cluster is { } cluster) throw AlreadyMember(cluster, "for an invitation, type 'sudo kvctl cluster invite'");
         if (_static is { Reason: var reason })
@@ -84,8 +83,8 @@ internal sealed class BootstrapAndJoin(NodeLifecycle lifecycle, IPlatform platfo
         var earlier = _client?.Pending;
         var isSecured = request.IsSecured || !config.MayBeOpen;
         var plan = earlier?.Plan is { } same && same.Size == size && same.Partitions == partitions && same.IsSecured == isSecured
-            && same.ClusterId == (clusterId ?? same.ClusterId) ? same
-            : new BootstrapPlan(clusterId ?? platform.NewClusterId(), (int)partitions, size, isSecured, platform.NewClusterSecret());
+            ? same
+            : new BootstrapPlan(platform.NewClusterId(), (int)partitions, size, isSecured, platform.NewClusterSecret());
         var now = platform.WallTime();
         if (earlier?.Plan == plan && earlier.Address == $"{address}" && Invitation.EndOf(earlier.Invitation.Span) > now) return;
         var proof = Invitation.ProofOf(plan.Secret.Span, now);

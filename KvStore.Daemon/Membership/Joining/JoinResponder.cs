@@ -237,17 +237,10 @@ internal sealed class JoinResponder(
         ChangeRequest change = replaced.IsNone ? new ChangeRequest.Join(joining)
             : topology.Find(replaced) is { } old ? new ChangeRequest.Replace(old.Name, joining)
             : throw Invalid("the member that this invitation is to replace has left the cluster");
-        var added = await AwaitedChange.MakeAsync(node.Coordinator, change, platform.Clock);
+        await AwaitedChange.MakeAsync(node.Coordinator, change, platform.Clock);
 
-        // Below level 6, the retry of a cancelled join gives the node a new id. It must not get the removed one.
-        if (added.Operation is { Brings: not 0 and var id })
-            await platform.WaitUntilAsync(
-                () => !HasEarlierId(application.Incarnation, id), AwaitedChange.ArrivesWithin);
         return answer;
     }
-
-    private bool HasEarlierId(ulong incarnation, ushort id) =>
-        lifecycle.Cluster!.Topology.Members.Any(member => member.Incarnation == incarnation && member.Id.Value < id);
 
     /// <summary>
     /// Gives a member a new address, if it answers there and no other process answers as this member at the old one.

@@ -1,3 +1,4 @@
+using KvStore.Core.Health;
 using KvStore.Core.Io;
 using KvStore.Core.Node;
 using KvStore.Core.Node.DataDirectory;
@@ -5,7 +6,6 @@ using KvStore.Core.Primitives;
 using KvStore.Core.Ring;
 using KvStore.Daemon.Peers;
 using KvStore.Protocol.Client;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
 using Microsoft.Extensions.Logging;

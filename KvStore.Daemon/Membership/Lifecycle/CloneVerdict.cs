@@ -1,6 +1,6 @@
+using KvStore.Core.Health;
 using KvStore.Core.Primitives;
 using KvStore.Core.Ring;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Membership.Lifecycle;

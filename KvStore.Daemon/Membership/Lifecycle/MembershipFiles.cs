@@ -35,6 +35,7 @@ internal sealed class MembershipFiles
         _ = FinishOrder();
         Identity = NodeIdentity.Open(_files, _path, new Prng(platform.RandomNumber()));
         Cluster = ClusterFile.Read(_files, _path);
+        if (Cluster is { Topology.IsRaised: true }) Fence(Cluster);
     }
 
     /// <summary>What this start found out about cloning.</summary>
@@ -112,6 +113,19 @@ internal sealed class MembershipFiles
         Identity = NodeIdentity.Peek(_files, _path);
         Cluster = ClusterFile.Read(_files, _path);
         return failure;
+    }
+
+    /// <summary>Stores the raised level, so that no release below the floor opens what this one writes.</summary>
+    private void Fence(ClusterFile raised)
+    {
+        try
+        {
+            raised.Write(_files, _path);
+        }
+        catch (DiskException full) when (full.IsDiskFull)
+        {
+            _log.LogWarning("the feature level is stored with the next topology: {Reason}", full.Message);
+        }
     }
 
     private IOException? FinishOrder()

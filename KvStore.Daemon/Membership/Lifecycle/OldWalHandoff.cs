@@ -1,7 +1,7 @@
 using KvStore.Core.Io;
 using KvStore.Core.Node;
 using KvStore.Core.Node.DataDirectory;
-using KvStore.Core.Node.Replicas.Detached;
+using KvStore.Core.Node.FastWrites.Replicas;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
@@ -84,11 +84,6 @@ internal sealed class OldWalHandoff : IDisposable
                 var witness = new RemovedWitness(_platform.Files, _directory, new NodeLogger(_log));
                 var (member, _) = await NewestTopologyAsync(self, cluster);
                 return witness.ReasonToKeepData(await AskAsync(member, PeerFrame.CompareStarts, witness.Encode(), answer => answer.ToArray(), cluster));
-            }
-            catch (KvException refusal) when (refusal.Code == KvError.InvalidRequest)
-            {
-                // A member of an earlier release does not know the request, and keeps no history of starts.
-                return null;
             }
             catch (Exception e) when (e is KvException or DiskException or WireException && !_stop.IsCancellationRequested)
             {

@@ -1,10 +1,10 @@
 using System.Text;
+using KvStore.Core.Health;
 using KvStore.Core.Node;
 using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Ring;
 using KvStore.Protocol.Client;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 using Microsoft.Extensions.Logging;
 

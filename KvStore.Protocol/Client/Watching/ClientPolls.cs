@@ -8,7 +8,7 @@ internal sealed class ClientPolls(KvClient client, TopologyReply topology) : IPo
     public bool IsClosed => client.IsDisposed;
 
     public ValueTask<IReadOnlyList<ushort>> PrimariesAsync(TimeSpan timeout, CancellationToken cancellation) =>
-        topology.Level.Trial >= FeatureLevel.Coordination ? new(topology.Leaders) : throw IPollTransport.NeedsUpgrade();
+        new(topology.Leaders);
 
     public async ValueTask<ChangesReply> PollAsync(ChangesRequest poll)
     {

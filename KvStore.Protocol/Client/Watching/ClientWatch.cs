@@ -90,7 +90,7 @@ internal sealed class ClientWatch
     private async Task<WatchUpdate> BeginAsync(CancellationToken cancellation)
     {
         if (_last is { IsStale: true }) await Task.Delay(s_retryPause, cancellation).ConfigureAwait(false);
-        var topology = !_hasFailed && _client.KnownTopology is { Level.Trial: >= FeatureLevel.Coordination } known
+        var topology = !_hasFailed && _client.KnownTopology is { } known
             ? known
             : await _client.FetchTopologyAsync(_options.Timeout, cancellation).ConfigureAwait(false);
         var mayBeIncomplete = _last is not null && topology.ClusterId != _cluster && !topology.Restore.IsFinished && HasPermanentRecord(_last);

@@ -13,11 +13,4 @@ internal interface IPollTransport
 
     /// <summary>Sends one attempt of a poll.</summary>
     ValueTask<ChangesReply> PollAsync(ChangesRequest poll);
-
-    /// <summary>The error for a cluster whose level on trial is too low. A watch stores nothing, so it needs no final upgrade.</summary>
-    static KvException NeedsUpgrade() =>
-        new(KvError.UnsupportedVersion, $"a watch needs kvd {FeatureLevel.Of(FeatureLevel.Coordination).Release} on every node")
-        {
-            Advice = "upgrade the other nodes: 'kvctl cluster status' shows their versions",
-        };
 }

@@ -59,7 +59,7 @@ internal sealed class Convergence(KvClient client, int partitions)
     /// <param name="due">The last entry that each partition's replicas must have; 0 until that is known.</param>
     private async Task<string?> LateAsync(int partition, ulong[] due)
     {
-        var replicas = (await client.ExplainAsync(Encoding.UTF8.GetBytes(StrongProbe.KeyOf(partition, partitions)), s_timeout)).Replicas;
+        var replicas = (await client.Admin.ExplainAsync(Encoding.UTF8.GetBytes(StrongProbe.KeyOf(partition, partitions)), s_timeout)).Replicas;
         if (replicas.Where(replica => replica.Role == ReplicaRole.Primary).MaxBy(replica => replica.Term) is not { } primary)
             return $"partition {partition} has no primary";
         if (due[partition] == 0) due[partition] = primary.LastIndex;

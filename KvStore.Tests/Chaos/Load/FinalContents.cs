@@ -48,7 +48,7 @@ internal sealed class FinalContents(KvClient client, TopologyReply topology)
         var all = keys.Concat(values.Keys.Select(v => v.Key)).Distinct().ToList();
         await Parallel.ForEachAsync(all, new ParallelOptions { MaxDegreeOfParallelism = AtOnce }, async (key, cancellation) =>
         {
-            var reply = await client.ExplainAsync(Encoding.UTF8.GetBytes(key), s_timeout, cancellation);
+            var reply = await client.Admin.ExplainAsync(Encoding.UTF8.GetBytes(key), s_timeout, cancellation);
             foreach (var replica in reply.Replicas)
             {
                 var content = contents.GetOrAdd((reply.Partition, replica.Node),
@@ -74,7 +74,7 @@ internal sealed class FinalContents(KvClient client, TopologyReply topology)
         var next = new ConflictId(partition, 0, 0);
         while (true)
         {
-            var page = await client.ConflictsAsync(next, s_timeout);
+            var page = await client.Admin.ConflictsAsync(next, s_timeout);
             journal.UnionWith(page.Conflicts.Select(kept => LostWrite.Of(kept.Conflict)));
             if (!page.More) return journal;
             next = page.Conflicts[^1].Id.Next;
@@ -96,7 +96,7 @@ internal sealed class FinalContents(KvClient client, TopologyReply topology)
             if (!seen.Add(PartitionOf(key))) continue;
             try
             {
-                var reply = await client.ExplainAsync(Encoding.UTF8.GetBytes(key), TimeSpan.FromSeconds(5));
+                var reply = await client.Admin.ExplainAsync(Encoding.UTF8.GetBytes(key), TimeSpan.FromSeconds(5));
                 var last = reply.Replicas.Max(r => r.LastIndex);
                 if (reply.Replicas.Any(r => !r.Reachable || r.AppliedIndex != last || r.Term != reply.Replicas[0].Term || r.DetachedWrites > 0))
                     return $"partition {reply.Partition}: " + string.Join("; ", reply.Replicas.Select(r => r.Reachable

@@ -322,7 +322,7 @@ internal sealed class ChaosNemesis(ChaosCluster cluster, ChaosPlan plan, KvClien
     {
         try
         {
-            return client.TopologyAsync().AsTask().GetAwaiter().GetResult().Leaders;
+            return client.Admin.TopologyAsync().AsTask().GetAwaiter().GetResult().Leaders;
         }
         catch (KvException)
         {

@@ -97,7 +97,7 @@ internal sealed class ChaosRun : IAsyncDisposable
         await coordination.CheckAsync();
         await etcd.CheckAsync();
         await LastReadsAsync(operatorClient);
-        InspectDisks(await operatorClient.TopologyAsync(RestingTimeout, CancellationToken.None));
+        InspectDisks(await operatorClient.Admin.TopologyAsync(RestingTimeout, CancellationToken.None));
         var survivors = Enumerable.Range(1, Wire.MaxNodes).Select(node => (ushort)node).Except(membership.LostDisks);
         var history = _history.With(contents, survivors, nemesis.Absences, dropsDead: seconds * 1_000 > new NodeOptions().GcHorizonIntervalMs);
         var faults = FaultFigures.Of(nemesis.Spans, availability.GapsUntil(nemesis.EndNs));
@@ -115,7 +115,7 @@ internal sealed class ChaosRun : IAsyncDisposable
     {
         try
         {
-            var contents = new FinalContents(client, await client.TopologyAsync(TimeSpan.FromSeconds(20)));
+            var contents = new FinalContents(client, await client.Admin.TopologyAsync(TimeSpan.FromSeconds(20)));
             if (await contents.RestAsync(RestWithin) is { } trouble)
                 _journal.Problem("rest", $"the replicas differ {RestWithin.TotalSeconds} s after all was healed: {trouble}");
             _journal.Say("the replicas are at rest; reading what they hold");

@@ -1,8 +1,8 @@
 using System.Collections.Concurrent;
 using System.Globalization;
+using KvStore.Core.Health;
 using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Protocol.Client;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Chaos.Nodes;
@@ -166,7 +166,7 @@ internal sealed class Membership(ChaosCluster cluster, KvClient client, ChaosJou
                 cluster.Remove(node);
                 return Enter("replace", node.Name);
             default:
-                var weight = client.TopologyAsync().AsTask().GetAwaiter().GetResult().Members.First(member => member.Node == node.Number).Weight;
+                var weight = client.Admin.TopologyAsync().AsTask().GetAwaiter().GetResult().Members.First(member => member.Node == node.Number).Weight;
                 return Order("rebalance", "--weight", $"{node.Name}={(weight == 1 ? 2 : 1)}");
         }
     }

@@ -352,25 +352,14 @@ internal sealed class ApiListenerTests
         (reply.ETag, reply.Text).ShouldBe((TagOf(index), text));
     }
 
-    [TestCase("HEAD", "x", 1, 1, false)]
-    [TestCase("GET", "x", 1, 1, false)]
-    [TestCase("HEAD", "x", 1, 2, true)]
-    [TestCase("GET", "absent", 2, 2, false)]
-    public async Task One_read_is_enough_with_older_nodes_and_for_a_key_that_was_absent(string method, string known, byte level, byte trial, bool sizesOnly)
+    [TestCase("HEAD", "x", true)]
+    [TestCase("GET", "absent", false)]
+    public async Task One_read_is_enough_for_HEAD_and_for_a_key_that_was_absent(
+        string method, string known, bool sizesOnly)
     {
-        _host.SetLevel(FeatureLevel.Of(level) with { Trial = trial });
         var get = _api.SendAsync($"{method} /v1/keys/k", null, $"If-None-Match: \"{known}\"");
         await AnswerGetAsync(sizesOnly, sizesOnly ? Record(1) with { OmittedBytes = 5 } : Record(1, "value"));
         (await get).Expect(200).Headers["Content-Length"].ShouldBe("5");
-    }
-
-    [Test]
-    public async Task A_node_that_has_gone_back_to_the_older_release_is_asked_for_the_value()
-    {
-        var head = _api.SendAsync("HEAD /v1/keys/k");
-        (await NextGetAsync(sizesOnly: true)).Reply(ErrorReply.Refusal(KvError.InvalidRequest, "unknown flags", isWrite: false));
-        await AnswerGetAsync(sizesOnly: false, Record(1, "value"));
-        (await head).Expect(200).Headers["Content-Length"].ShouldBe("5");
     }
 
     [TestCase('a', Limits.ValueBytes, 200)]

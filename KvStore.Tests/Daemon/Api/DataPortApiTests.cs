@@ -8,6 +8,7 @@ using KvStore.Daemon.Api;
 using KvStore.Daemon.Listeners;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
 using KvStore.Tests.Daemon.Listeners;
 using KvStore.Tests.Processes;
 using Microsoft.Extensions.Logging.Abstractions;

@@ -1,9 +1,9 @@
+using KvStore.Core.Health;
 using KvStore.Daemon.Backup;
 using KvStore.Daemon.Ctl.Backup.Restoring;
 using KvStore.Daemon.Ctl.Backup.Saving;
 using KvStore.Daemon.Ctl.Diagnose.Doctor;
 using KvStore.Daemon.Reporting;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 using KvStore.Tests.Daemon.Ctl.Documents;
 using NUnit.Framework;

@@ -1,11 +1,11 @@
 using System.Text.Json;
+using KvStore.Core.Health;
 using KvStore.Daemon.Backup;
 using KvStore.Daemon.Ctl.Diagnose.Doctor;
 using KvStore.Daemon.Diagnostics;
 using KvStore.Daemon.Reporting;
-using KvStore.Protocol.Health;
 using KvStore.Tests.Daemon.Ctl.Documents;
-using KvStore.Tests.Protocol.Snapshots;
+using KvStore.Tests.SnapshotFiles;
 using NUnit.Framework;
 using Shouldly;
 using static KvStore.Tests.Daemon.Backup.ChainFolder;
@@ -88,8 +88,8 @@ internal sealed class BackupReportTests
     public void Consecutive_turns_verify_every_byte_of_a_chain()
     {
         using var folder = new ChainFolder();
-        var parts = Enumerable.Range(0, 40).Select(key => SnapshotFiles.Records(([(byte)key], [1, 2, 3], 5, 0)));
-        var (path, bytes) = (folder.Snapshot("04:00"), SnapshotFiles.Write([[.. parts]]));
+        var parts = Enumerable.Range(0, 40).Select(key => SampleSnapshots.Records(([(byte)key], [1, 2, 3], 5, 0)));
+        var (path, bytes) = (folder.Snapshot("04:00"), SampleSnapshots.Write([[.. parts]]));
         folder.Increment("04:01");
         var chain = SnapshotDirectory.Chains(folder.Path).Single();
         for (var at = 0; at < bytes.Length; at += 7)

@@ -1,7 +1,7 @@
 using KvStore.Daemon.Backup;
 using KvStore.Daemon.Ctl;
 using KvStore.Tests.Daemon.Ctl;
-using KvStore.Tests.Protocol.Snapshots;
+using KvStore.Tests.SnapshotFiles;
 using Shouldly;
 
 namespace KvStore.Tests.Daemon.Backup;
@@ -64,7 +64,7 @@ internal sealed class ChainFolder : IDisposable
 
     private string Write(string file, uint previous, long timeMs)
     {
-        File.WriteAllBytes(file, SnapshotFiles.Link(++_index, previous, timeMs, ("k", $"{_index}"), ("p", "payload")));
+        File.WriteAllBytes(file, SampleSnapshots.Link(++_index, previous, timeMs, ("k", $"{_index}"), ("p", "payload")));
         return file;
     }
 }

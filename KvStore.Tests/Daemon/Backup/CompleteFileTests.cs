@@ -4,7 +4,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Backup;
 
-public sealed class CompleteFileTests
+internal sealed class CompleteFileTests
 {
     private string _directory = null!;
 

@@ -1,7 +1,7 @@
 using System.Security.Cryptography;
 using KvStore.Daemon.Ctl;
 using KvStore.Tests.Daemon.Ctl;
-using KvStore.Tests.Protocol.Snapshots;
+using KvStore.Tests.SnapshotFiles;
 using NUnit.Framework;
 using Shouldly;
 using static KvStore.Tests.Daemon.Backup.ChainFolder;
@@ -41,7 +41,7 @@ internal sealed class CopyVerificationTests : CopyFixture
         var old = Remote.Snapshot("03:00");
         var copy = CopyOf(Local.Snapshot("04:00"));
         await CopyAsync();
-        if (isOtherBackup) File.WriteAllBytes(copy, SnapshotFiles.Link(7, 0, Ms("04:00"), ("k", "1"), ("p", "payload")));
+        if (isOtherBackup) File.WriteAllBytes(copy, SampleSnapshots.Link(7, 0, Ms("04:00"), ("k", "1"), ("p", "payload")));
         else Rot(copy);
         (await CopyAsync(ExitCode.Unclassified, "--keep", "1")).Error.ShouldContain(Failed);
         (File.Exists(old), State.HasFailed).ShouldBe((true, true));
@@ -51,7 +51,7 @@ internal sealed class CopyVerificationTests : CopyFixture
     public async Task A_large_file_is_not_downloaded_each_minute()
     {
         var noise = Convert.ToBase64String(RandomNumberGenerator.GetBytes(1_100_000));
-        File.WriteAllBytes(Local.Snapshot("04:00"), SnapshotFiles.Link(1, 0, Ms("04:00"), ("k", noise)));
+        File.WriteAllBytes(Local.Snapshot("04:00"), SampleSnapshots.Link(1, 0, Ms("04:00"), ("k", noise)));
         Inject("""case "$*" in *" cat "*) echo AccessDenied >&2; exit 1;; esac""");
         (await CopyAsync(ExitCode.Unclassified)).Error.ShouldMatch($"{Failed}.*AccessDenied");
         Inject("");

@@ -4,7 +4,7 @@ using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Daemon.Ctl;
 using KvStore.Tests.Daemon.Ctl.Documents;
-using KvStore.Tests.Protocol.Snapshots;
+using KvStore.Tests.SnapshotFiles;
 using NUnit.Framework;
 using Shouldly;
 using static KvStore.Tests.Daemon.Backup.ChainFolder;
@@ -42,7 +42,7 @@ internal sealed class DirectorySaveTests
     {
         string[] files = [await SavedAsync(), await SavedAsync(), await SavedAsync()];
         var (timeMs, modified) = (ChainFile.Increment(files[1])!.TimeMs, File.GetLastWriteTimeUtc(files[0]));
-        await File.WriteAllBytesAsync(files[1], SnapshotFiles.Link(2, previous: 1, timeMs, ("k", "v")));
+        await File.WriteAllBytesAsync(files[1], SampleSnapshots.Link(2, previous: 1, timeMs, ("k", "v")));
         File.SetLastWriteTimeUtc(files[1], modified);
         (await _folder.RunAsync("list")).Out.ShouldContain($"{files[1]} does not belong to its chain");
         (await SavedAsync()).ShouldEndWith(SnapshotDirectory.Suffix);
@@ -155,7 +155,7 @@ internal sealed class DirectorySaveTests
             TimeMs = (ulong)logMs,
         };
         var status = Samples.Answering(Samples.Topology(), 1).Status! with { ExpiryDelayMs = (ulong)delayMs };
-        var records = SnapshotFiles.Records(
+        var records = SampleSnapshots.Records(
             ("k"u8.ToArray(), [(byte)('0' + index)], 5, 0), ([255], "payload"u8.ToArray(), 5, 0));
         await using var node = ScriptedNode.Whole()
             .On(FrameType.Hello, _ => ScriptedReply.Of(FrameType.HelloAck, hello.Encode))

@@ -1,9 +1,9 @@
+using KvStore.Core.SnapshotFiles;
 using KvStore.Daemon.Backup;
 using KvStore.Daemon.Ctl;
 using KvStore.Protocol.Messages;
-using KvStore.Protocol.Snapshots;
 using KvStore.Tests.Daemon.Ctl;
-using KvStore.Tests.Protocol.Snapshots;
+using KvStore.Tests.SnapshotFiles;
 using NUnit.Framework;
 using Shouldly;
 
@@ -21,7 +21,7 @@ internal sealed class RestorePointTests
     {
         _directory = Directory.CreateTempSubdirectory("kvd-chain-").FullName;
         Directory.CreateDirectory(Path.GetDirectoryName(FileOf(1))!);
-        File.WriteAllBytes(FileOf(0), SnapshotFiles.Link(100, 0, TimeOf(0), ("a", "kept"), ("b", "deleted"), ("k", "0")));
+        File.WriteAllBytes(FileOf(0), SampleSnapshots.Link(100, 0, TimeOf(0), ("a", "kept"), ("b", "deleted"), ("k", "0")));
         for (var number = 1; number <= 3; number++) File.WriteAllBytes(FileOf(number), Increment(number, previous: 99 + (uint)number));
     }
 
@@ -96,7 +96,7 @@ internal sealed class RestorePointTests
     public async Task Two_increments_with_one_number_end_the_chain()
     {
         var twin = Path.Combine(Path.GetDirectoryName(FileOf(2))!, ChainFile.NameOf(2, TimeOf(2) + 1));
-        await File.WriteAllBytesAsync(twin, SnapshotFiles.Link(500, 101, TimeOf(2) + 1, ("k", "twin")));
+        await File.WriteAllBytesAsync(twin, SampleSnapshots.Link(500, 101, TimeOf(2) + 1, ("k", "twin")));
         (await CtlRun.OfAsync("snapshot", "verify", _directory)).Error.ShouldContain("two hosts");
         (await ValuesAsync(FileOf(2))).ShouldBe("2 kept");
         (await ValuesAsync(twin)).ShouldBe("kept twin");
@@ -129,7 +129,7 @@ internal sealed class RestorePointTests
     private static long TimeOf(int number) => s_startMs + (number * 60_000);
 
     private static byte[] Increment(int number, uint previous) =>
-        SnapshotFiles.Link(100 + (uint)number, previous, TimeOf(number), ("b", ""), ("k", $"{number}"));
+        SampleSnapshots.Link(100 + (uint)number, previous, TimeOf(number), ("b", ""), ("k", $"{number}"));
 
     private static async Task<string> ValuesAsync(params string[] words)
     {

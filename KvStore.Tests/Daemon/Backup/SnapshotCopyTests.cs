@@ -1,7 +1,7 @@
+using KvStore.Core.SnapshotFiles;
 using KvStore.Daemon.Backup;
 using KvStore.Daemon.Ctl;
-using KvStore.Protocol.Snapshots;
-using KvStore.Tests.Protocol.Snapshots;
+using KvStore.Tests.SnapshotFiles;
 using NUnit.Framework;
 using Shouldly;
 using static KvStore.Tests.Daemon.Backup.ChainFolder;
@@ -86,7 +86,7 @@ internal sealed class SnapshotCopyTests : CopyFixture
     public async Task A_truncated_copy_is_replaced_but_no_other_file([Values] bool isTruncated)
     {
         var snapshot = Local.Snapshot("04:00");
-        var other = isTruncated ? File.ReadAllBytes(snapshot)[..^9] : SnapshotFiles.Link(7, 0, Ms("04:00"), ("k", "x"));
+        var other = isTruncated ? File.ReadAllBytes(snapshot)[..^9] : SampleSnapshots.Link(7, 0, Ms("04:00"), ("k", "x"));
         var copy = Remote.PathOf(Path.GetFileName(snapshot));
         File.WriteAllBytes(copy, other);
         await CopyAsync(isTruncated ? ExitCode.Done : ExitCode.Unclassified);
@@ -101,7 +101,7 @@ internal sealed class SnapshotCopyTests : CopyFixture
         await CopyAsync();
         File.Delete(misdated);
         var again = Path.Combine(Path.GetDirectoryName(misdated)!, ChainFile.NameOf(1, Ms("04:02")));
-        File.WriteAllBytes(again, SnapshotFiles.Link(3, 1, Ms("04:02"), ("k", "3")));
+        File.WriteAllBytes(again, SampleSnapshots.Link(3, 1, Ms("04:02"), ("k", "3")));
         (await CopyAsync(ExitCode.Unclassified)).Error.ShouldContain($"is not a copy of {again}");
         (await Remote.RunAsync("list")).Code.ShouldBe(ExitCode.Done);
     }

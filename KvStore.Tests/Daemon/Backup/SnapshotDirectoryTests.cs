@@ -1,12 +1,12 @@
+using KvStore.Core.SnapshotFiles;
 using KvStore.Daemon.Backup;
-using KvStore.Protocol.Snapshots;
-using KvStore.Tests.Protocol.Snapshots;
+using KvStore.Tests.SnapshotFiles;
 using NUnit.Framework;
 using Shouldly;
 
 namespace KvStore.Tests.Daemon.Backup;
 
-public sealed class SnapshotDirectoryTests
+internal sealed class SnapshotDirectoryTests
 {
     private string _directory = null!;
 
@@ -27,11 +27,11 @@ public sealed class SnapshotDirectoryTests
         foreach (var name in (string[])[
             "kvd-20261218T030000Z.snapshot", "kvd-20261217T030000Z.snapshot", "kvd-20261218T040000Z.snapshot.part", "kvd-20990101T000000Z.snapshot",
             "kvd-20261399T030000Z.snapshot", "z"])
-            File.WriteAllBytes(Path.Combine(_directory, name), SnapshotFiles.Link(100, 0, nowMs, ("k", "v")));
+            File.WriteAllBytes(Path.Combine(_directory, name), SampleSnapshots.Link(100, 0, nowMs, ("k", "v")));
         monitor.Read(nowMs, cluster: 9).SnapshotMs.ShouldBe(nowMs - (9 * 3_600_000));
         monitor.Read(nowMs, cluster: 8).SnapshotMs.ShouldBeNull();
 
-        File.WriteAllBytes(Path.Combine(_directory, "kvd-20261218T030000Z.snapshot"), SnapshotFiles.Link(100, 0, nowMs, ("k", "v"))[..^9]);
+        File.WriteAllBytes(Path.Combine(_directory, "kvd-20261218T030000Z.snapshot"), SampleSnapshots.Link(100, 0, nowMs, ("k", "v"))[..^9]);
         monitor.Read(nowMs, cluster: 9).SnapshotMs.ShouldBe(nowMs - (33 * 3_600_000));
     }
 

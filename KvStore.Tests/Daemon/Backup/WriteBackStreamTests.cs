@@ -5,7 +5,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Backup;
 
-public sealed class WriteBackStreamTests
+internal sealed class WriteBackStreamTests
 {
     private readonly string _path = Path.Combine(Path.GetTempPath(), $"kvd-{Path.GetRandomFileName()}");
     private readonly byte[] _content = RandomNumberGenerator.GetBytes(1000 << 10);

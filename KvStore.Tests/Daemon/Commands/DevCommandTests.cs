@@ -14,7 +14,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Commands;
 
-public sealed class DevCommandTests
+internal sealed class DevCommandTests
 {
     [Test]
     [Slow]

@@ -5,7 +5,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Commands;
 
-public sealed class JournalStreamTests
+internal sealed class JournalStreamTests
 {
     [Test]
     public void A_descriptor_is_named_as_systemd_names_it()

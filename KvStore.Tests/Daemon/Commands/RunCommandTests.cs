@@ -8,7 +8,7 @@ using Shouldly;
 namespace KvStore.Tests.Daemon.Commands;
 
 /// <summary>How `kvd run` ends when it cannot start: systemd acts on the status, a person on the line.</summary>
-public sealed class RunCommandTests
+internal sealed class RunCommandTests
 {
     [Test]
     public void An_address_that_is_taken_or_not_there_yet_is_tried_again_by_systemd()

@@ -4,7 +4,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Config;
 
-public sealed class ApiSettingsTests
+internal sealed class ApiSettingsTests
 {
     [Test]
     public void The_listener_is_off_without_an_address()

@@ -7,7 +7,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Config;
 
-public sealed class CertificateFilesTests
+internal sealed class CertificateFilesTests
 {
     [TestCase("as written")]
     [TestCase("the root first")]

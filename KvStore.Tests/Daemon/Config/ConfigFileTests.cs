@@ -10,7 +10,7 @@ using Shouldly;
 namespace KvStore.Tests.Daemon.Config;
 
 /// <summary>kvd.conf and the environment file as people type and save them.</summary>
-public sealed class ConfigFileTests
+internal sealed class ConfigFileTests
 {
     private DirectoryInfo _home = null!;
 

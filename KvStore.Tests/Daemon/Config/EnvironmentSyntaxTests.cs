@@ -6,7 +6,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Config;
 
-public sealed class EnvironmentSyntaxTests
+internal sealed class EnvironmentSyntaxTests
 {
     /// <summary>What follows NAME=, and its value. SystemdTests checks these against systemd itself.</summary>
     internal static readonly (string Text, string Value)[] Forms =

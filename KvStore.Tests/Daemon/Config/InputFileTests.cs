@@ -4,7 +4,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Config;
 
-public sealed class InputFileTests
+internal sealed class InputFileTests
 {
     [Test]
     public void A_file_that_another_process_has_locked_is_read()

@@ -7,7 +7,7 @@ using Shouldly;
 namespace KvStore.Tests.Daemon.Ctl;
 
 /// <summary>What the command line refuses, always with status 2, words on standard error and nothing on standard output; and its help.</summary>
-public sealed class CommandLineTests
+internal sealed class CommandLineTests
 {
     [TestCase("putt k v", "unknown command 'putt'; did you mean 'put'?")]
     [TestCase("stauts", "unknown command 'stauts'; did you mean 'cluster status'?")]

@@ -8,7 +8,7 @@ using Shouldly;
 namespace KvStore.Tests.Daemon.Ctl;
 
 /// <summary>The exit status of every kind of failure.</summary>
-public sealed class CtlErrorTests
+internal sealed class CtlErrorTests
 {
     [TestCase(KvError.NoQuorum, Outcome.NotApplied, 5)]
     [TestCase(KvError.DeadlineExceeded, Outcome.NotApplied, 5)]

@@ -97,6 +97,13 @@ internal sealed class ScriptedNode : IAsyncDisposable
         FrameType.Get => Get(body),
         FrameType.Scan => Scan(ScanRequest.Decode(body)),
         FrameType.Explain => ScriptedReply.Of(FrameType.ExplainReply, Samples.Explain.Encode),
+        FrameType.KeyHistory => ScriptedReply.Of(
+            FrameType.KeyHistoryReply, new KeyHistoryReply(HistoryPolicies.None, 0, default, []).Encode),
+        FrameType.Tokens when body.Length > 0 =>
+            ScriptedReply.Of(FrameType.TokensReply, new TokensReply(IsSecured: true, []).Encode),
+        FrameType.ChangeTopology when ChangeRequest.Decode(body) is ChangeRequest.MarkRestore =>
+            ScriptedReply.Of(FrameType.ChangeTopologyReply, new ChangeReply { Version = 13 }.Encode),
+        FrameType.Services => ScriptedReply.Of(FrameType.ServicesReply, Rollouts.Reports.Reply().Encode),
         _ => ScriptedReply.Close,
     };
 

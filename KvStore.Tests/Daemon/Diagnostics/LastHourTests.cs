@@ -1,6 +1,6 @@
+using KvStore.Core.Health;
 using KvStore.Core.Io;
 using KvStore.Daemon.Diagnostics;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 using KvStore.Tests.Daemon.Ctl.Documents;
 using NUnit.Framework;
@@ -8,7 +8,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Diagnostics;
 
-public sealed class LastHourTests
+internal sealed class LastHourTests
 {
     [Test]
     public void It_keeps_an_hour_and_forgets_what_was_before()

@@ -5,7 +5,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Diagnostics;
 
-public sealed class LatencyWindowTests
+internal sealed class LatencyWindowTests
 {
     [Test]
     public void Nothing_observed_has_no_percentile() => new LatencyWindow().Quantiles(0.5)[0].ShouldBe(double.NaN);

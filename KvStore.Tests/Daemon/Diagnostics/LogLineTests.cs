@@ -6,7 +6,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Diagnostics;
 
-public sealed class LogLineTests
+internal sealed class LogLineTests
 {
     [TestCase(LogLevel.Information, "<6>n1 is up\n", "n1 is up\n")]
     [TestCase(LogLevel.Warning, "<4>n1 is up\n", "warning: n1 is up\n")]

@@ -5,13 +5,13 @@ using KvStore.Core.Storage;
 using KvStore.Daemon.Diagnostics;
 using KvStore.Protocol.Messages;
 using KvStore.Tests.Daemon.Ctl.Documents;
-using KvStore.Tests.Protocol.Health;
+using KvStore.Tests.Health;
 using NUnit.Framework;
 using Shouldly;
 
 namespace KvStore.Tests.Daemon.Diagnostics;
 
-public sealed class NodeMetricsTests
+internal sealed class NodeMetricsTests
 {
     private NodeMetrics _metrics = null!;
 

@@ -1,6 +1,6 @@
+using KvStore.Core.Health;
 using KvStore.Daemon.Diagnostics;
 using KvStore.Daemon.Reporting;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 using KvStore.Tests.Daemon.Ctl.Documents;
 using NUnit.Framework;
@@ -8,7 +8,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Diagnostics;
 
-public sealed class RecentEventsTests
+internal sealed class RecentEventsTests
 {
     [Test]
     public void A_state_that_lasts_is_one_event() => TextsOf(HealthSamples.Degraded, HealthSamples.Degraded).ShouldBe(["n3 is down"]);

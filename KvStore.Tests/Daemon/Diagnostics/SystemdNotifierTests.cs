@@ -10,7 +10,7 @@ using Shouldly;
 namespace KvStore.Tests.Daemon.Diagnostics;
 
 /// <summary>Against a real datagram socket, as systemd holds one.</summary>
-public sealed class SystemdNotifierTests
+internal sealed class SystemdNotifierTests
 {
     private string _directory = "";
 

@@ -11,7 +11,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Framing;
 
-public sealed class FrameReceiverTests
+internal sealed class FrameReceiverTests
 {
     private const int LargeBytes = 3 << 20;
     private const ulong Elsewhere = 1;

@@ -1,5 +1,5 @@
+using KvStore.Core.Health;
 using KvStore.Daemon.Hosting;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 using KvStore.Tests.Daemon.Ctl.Documents;
 using NUnit.Framework;
@@ -7,7 +7,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Hosting;
 
-public sealed class HttpRoutesTests
+internal sealed class HttpRoutesTests
 {
     [Test]
     public void What_the_status_says_against_a_node_sends_clients_elsewhere()

@@ -1,14 +1,14 @@
 using System.Net;
 using System.Text;
 using System.Text.RegularExpressions;
+using KvStore.Core.Health;
 using KvStore.Daemon.Hosting;
 using KvStore.Daemon.Listeners.Http;
 using KvStore.Daemon.Reporting;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 using KvStore.Tests.Daemon.Ctl.Documents;
+using KvStore.Tests.Health;
 using KvStore.Tests.Processes;
-using KvStore.Tests.Protocol.Health;
 using Microsoft.Extensions.Logging.Abstractions;
 using NUnit.Framework;
 using Shouldly;
@@ -16,7 +16,7 @@ using Shouldly;
 namespace KvStore.Tests.Daemon.Hosting;
 
 /// <summary>The status tab in a browser. Behind it is a node that says what the test wants.</summary>
-public sealed class StatusPageTests
+internal sealed class StatusPageTests
 {
     private static readonly Dictionary<string, ClusterHealth> s_clusters = new()
     {

@@ -6,7 +6,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Hosting;
 
-public sealed class UpgradeMonitorTests
+internal sealed class UpgradeMonitorTests
 {
     [TestCase("55d0c0a00000-55d0c1a00000 r-xp 00200000 fd:01 1838 /usr/bin/kvd", false)]
     [TestCase("55d0c0a00000-55d0c1a00000 r-xp 00200000 fd:01 1838 /usr/bin/kvd (deleted)", true)]

@@ -7,7 +7,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Listeners;
 
-public sealed class AcceptLoopTests
+internal sealed class AcceptLoopTests
 {
     /// <summary>
     /// Accept is made to fail here: taking all descriptors from the process that runs the tests would take them from the runtime too,

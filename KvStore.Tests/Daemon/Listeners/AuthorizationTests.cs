@@ -6,7 +6,7 @@ using KvStore.Daemon.Listeners;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Protocol.Messages;
-using KvStore.Tests.Protocol.Services;
+using KvStore.Tests.Rollouts;
 using KvStore.Tests.Tidy;
 using NUnit.Framework;
 using Shouldly;

@@ -7,7 +7,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Listeners;
 
-public sealed class BindingTests
+internal sealed class BindingTests
 {
     /// <summary>Also in the fair shares of hosts: all IPv4 addresses would otherwise be one host, because they begin alike.</summary>
     [Test]

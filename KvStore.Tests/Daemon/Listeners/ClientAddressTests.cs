@@ -5,7 +5,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Listeners;
 
-public sealed class ClientAddressTests
+internal sealed class ClientAddressTests
 {
     [TestCase("10.0.0.1", "10.0.0.1", true)]
     [TestCase("10.0.0.1", "10.0.0.2", false)]

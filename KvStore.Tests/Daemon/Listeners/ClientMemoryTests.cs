@@ -5,7 +5,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Listeners;
 
-public sealed class ClientMemoryTests
+internal sealed class ClientMemoryTests
 {
     private const int Large = 10 << 20;
     private const int Small = 1000;

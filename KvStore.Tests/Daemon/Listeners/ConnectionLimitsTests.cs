@@ -1,6 +1,7 @@
 using KvStore.Core.Io;
 using KvStore.Daemon.Listeners;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
 using Microsoft.Extensions.Logging.Abstractions;
 using NUnit.Framework;
 using Shouldly;

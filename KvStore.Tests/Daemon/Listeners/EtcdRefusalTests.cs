@@ -12,18 +12,16 @@ namespace KvStore.Tests.Daemon.Listeners;
 
 internal sealed class EtcdRefusalTests
 {
-    [TestCase(5, true)]
-    [TestCase(6, false)]
-    public async Task The_listener_repeats_a_refused_put_only_during_an_upgrade(byte level, bool isRepeated)
+    [Test]
+    public async Task The_listener_does_not_repeat_a_refused_put()
     {
-        using var listener = new StubEtcdListener(level);
+        using var listener = new StubEtcdListener(level: 6);
         using var etcd = await listener.LogInAsync("shop");
         var put = EtcdClient.SucceedsAsync(etcd.SendAsync(EtcdClient.Put("k")));
 
         listener.NextWrite().Reply(ErrorReply.Refusal(KvError.Overloaded, "queued", isWrite: true));
-        if (isRepeated) listener.NextWrite().Reply(FrameType.EtcdWriteReply, [0]);
 
-        (await put, listener.Writes.Count).ShouldBe((isRepeated, 0));
+        (await put, listener.Writes.Count).ShouldBe((false, 0));
     }
 
     [Test]

@@ -4,7 +4,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Listeners;
 
-public sealed class HandshakeRateLimitTests
+internal sealed class HandshakeRateLimitTests
 {
     private const long Second = 1_000_000_000;
     private const ulong Flooder = 66;

@@ -6,7 +6,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Listeners;
 
-public sealed class HostCheckTests
+internal sealed class HostCheckTests
 {
     private static readonly IPAddress s_outer = IPAddress.Parse("192.0.2.1");
 

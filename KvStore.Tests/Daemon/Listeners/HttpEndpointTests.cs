@@ -9,7 +9,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Listeners;
 
-public sealed class HttpEndpointTests
+internal sealed class HttpEndpointTests
 {
     private const string ValidRequest = "GET /livez HTTP/1.1\r\nHost: x\r\n\r\n";
 
@@ -67,8 +67,7 @@ public sealed class HttpEndpointTests
     [TestCase("OPTIONS /livez HTTP/1.0\r\n\r\n", "HTTP/1.1 200 ")]
     [TestCase("OPTIONS /readyz HTTP/1.0\r\n\r\n", "HTTP/1.1 503 ")]
     [TestCase("GET http://n1:7401/livez?x=/y HTTP/1.1\r\nHost: n1:7401\r\n\r\n", "HTTP/1.1 200 ")]
-    [TestCase("GET /livez HTTP/1.1\r\n\r\n", "HTTP/1.1 200 ")]
-    [TestCase("GET HTTP://n1 HTTP/1.1\r\n\r\n", "HTTP/1.1 404 ")]
+    [TestCase("GET /livez HTTP/1.0\r\n\r\n", "HTTP/1.1 200 ")]
     public async Task Probes_of_HAProxy_and_requests_through_a_proxy_are_answered(string request, string answer) =>
         (await ExchangeAsync(request)).ShouldStartWith(answer);
 
@@ -79,7 +78,7 @@ public sealed class HttpEndpointTests
     [TestCase("GET /large HTTP/1.1\r\nAccept: */*\r\nhOsT:other.example:7401\r\n\r\n", "HTTP/1.1 421 ")]
     [TestCase("GET http://other.example/large HTTP/1.1\r\nHost: localhost\r\n\r\n", "HTTP/1.1 421 ")]
     [TestCase("GET /large HTTP/1.1\r\nHost: localhost\r\nHost: other.example\r\n\r\n", "HTTP/1.1 400 ")]
-    [TestCase("POST /livez HTTP/1.1\r\nContent-Length: 4\r\n\r\nbody", "HTTP/1.1 405 ")]
+    [TestCase("POST /livez HTTP/1.1\r\nHost: localhost\r\nContent-Length: 4\r\n\r\nbody", "HTTP/1.1 405 ")]
     [TestCase("garbage\r\n\r\n", "HTTP/1.1 400 ")]
     [TestCase("\r\n\r\ngarbage\r\n\r\n", "HTTP/1.1 400 ")]
     [TestCase("GET  HTTP/1.1\r\n\r\n", "HTTP/1.1 400 ")]
@@ -88,7 +87,8 @@ public sealed class HttpEndpointTests
     [TestCase("x noise 12345678\r\n\r\n", "HTTP/1.1 505 ")]
     [TestCase("x noise 12345678\nnoise\r\n\r\n", "HTTP/1.1 505 ")]
     [TestCase("GET /li vez HTTP/1.1\r\n\r\n", "HTTP/1.1 400 ")]
-    [TestCase("get /livez HTTP/1.1\r\n\r\n", "HTTP/1.1 405 ")]
+    [TestCase("get /livez HTTP/1.0\r\n\r\n", "HTTP/1.1 405 ")]
+    [TestCase("GET /livez HTTP/1.1\r\n\r\n", "HTTP/1.1 400 ")]
     public async Task Anything_else_is_answered_with_an_error(string request, string answer) =>
         (await ExchangeAsync(request)).ShouldStartWith(answer);
 
@@ -154,7 +154,7 @@ public sealed class HttpEndpointTests
         await using var endpoint = Start(TimeSpan.FromSeconds(2));
         using var socket = await ConnectAsync(endpoint);
         var before = Volatile.Read(ref _largeAnswers);
-        await socket.SendAsync(Encoding.ASCII.GetBytes("GET /large HTTP/1.1\r\n\r\n"));
+        await socket.SendAsync(Encoding.ASCII.GetBytes("GET /large HTTP/1.0\r\n\r\n"));
         // That a connection is open cannot be waited for: on a busy machine its time may be over before the test looks.
         Eventually.Holds(() => Volatile.Read(ref _largeAnswers) > before, Eventually.Promptly);
         Eventually.Holds(() => endpoint.Connections == 0, Eventually.Promptly);

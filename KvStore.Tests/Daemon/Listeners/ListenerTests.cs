@@ -7,7 +7,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Listeners;
 
-public sealed class ListenerTests
+internal sealed class ListenerTests
 {
     [TestCase(14_000, 0, "None")]
     [TestCase(16_000, 0, "Ping")]

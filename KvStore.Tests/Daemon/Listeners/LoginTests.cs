@@ -2,6 +2,7 @@ using System.Text;
 using KvStore.Core.Node.Requests;
 using KvStore.Daemon.Listeners;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
 using Microsoft.Extensions.Logging.Abstractions;
 using NUnit.Framework;
 using Shouldly;

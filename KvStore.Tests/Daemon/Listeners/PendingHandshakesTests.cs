@@ -4,7 +4,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Listeners;
 
-public sealed class PendingHandshakesTests
+internal sealed class PendingHandshakesTests
 {
     private PendingHandshakes<string> _pendingHandshakes = null!;
 

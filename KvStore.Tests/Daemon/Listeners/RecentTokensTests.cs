@@ -1,6 +1,7 @@
 using KvStore.Core.Ring;
 using KvStore.Daemon.Listeners;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
 using KvStore.Tests.Ring;
 using KvStore.Tests.Simulation;
 using NUnit.Framework;

@@ -15,7 +15,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Listeners;
 
-public sealed class ServerCertificatesTests
+internal sealed class ServerCertificatesTests
 {
     private static readonly KvdConfig s_config = KvdConfig.Load(new ConfigSources { File = "/dev/null", Flags = [new("--name", "n1")] });
 

@@ -5,7 +5,7 @@ using KvStore.Protocol.Messages;
 using KvStore.Protocol.Services;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Protocol.Messages;
-using KvStore.Tests.Protocol.Services;
+using KvStore.Tests.Rollouts;
 using NUnit.Framework;
 using Shouldly;
 

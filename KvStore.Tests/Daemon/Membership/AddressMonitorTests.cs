@@ -11,7 +11,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Membership;
 
-public sealed class AddressMonitorTests
+internal sealed class AddressMonitorTests
 {
     private string _directory = "";
 

@@ -5,7 +5,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Membership;
 
-public sealed class BootstrapAndJoinTests
+internal sealed class BootstrapAndJoinTests
 {
     /// <summary>An operator may paste the command at night. So it first asks whether other nodes need what it deletes.</summary>
     [Test]

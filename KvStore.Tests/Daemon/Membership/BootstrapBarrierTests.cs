@@ -7,7 +7,7 @@ using Shouldly;
 namespace KvStore.Tests.Daemon.Membership;
 
 /// <summary>When a founder begins its cluster, and with whom.</summary>
-public sealed class BootstrapBarrierTests
+internal sealed class BootstrapBarrierTests
 {
     private BootstrapBarrier _capacity = null!;
 

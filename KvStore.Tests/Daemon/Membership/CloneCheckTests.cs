@@ -8,7 +8,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Membership;
 
-public sealed class CloneCheckTests
+internal sealed class CloneCheckTests
 {
     private string _directory = "";
 

@@ -11,7 +11,7 @@ namespace KvStore.Tests.Daemon.Membership;
 
 /// <summary>What real tools do to a data directory, on a real file system. The directory is `data`, and `copy` is a copy of it.</summary>
 [FixtureLifeCycle(LifeCycle.InstancePerTestCase)]
-public sealed class CloneDetectionTests
+internal sealed class CloneDetectionTests
 {
     private readonly OsFileSystem _files = new();
     private readonly string _root = Directory.CreateTempSubdirectory("kvd-clone-").FullName;

@@ -8,7 +8,7 @@ using Shouldly;
 namespace KvStore.Tests.Daemon.Membership;
 
 /// <summary>n2 runs on a cloned directory whose log ends at LSN 100.</summary>
-public sealed class CloneVerdictTests
+internal sealed class CloneVerdictTests
 {
     private static readonly Topology s_topology = Topology.Form(
         7, 16, [.. Enumerable.Range(1, 3)

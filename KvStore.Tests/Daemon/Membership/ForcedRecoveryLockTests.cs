@@ -5,7 +5,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Membership;
 
-public sealed class ForcedRecoveryLockTests
+internal sealed class ForcedRecoveryLockTests
 {
     [Test]
     public async Task During_a_forced_recovery_another_one_is_refused_and_an_order_waits()

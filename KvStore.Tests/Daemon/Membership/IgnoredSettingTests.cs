@@ -6,7 +6,7 @@ using Shouldly;
 namespace KvStore.Tests.Daemon.Membership;
 
 /// <summary>The name and the zone of a node count only when it joins.</summary>
-public sealed class IgnoredSettingTests
+internal sealed class IgnoredSettingTests
 {
     [TestCase("host1", "a", "")]
     [TestCase("host", "a", "node.name is 'host', but the cluster calls this node 'host1'")]

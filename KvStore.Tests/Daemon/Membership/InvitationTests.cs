@@ -6,7 +6,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Membership;
 
-public sealed class InvitationTests
+internal sealed class InvitationTests
 {
     private static readonly DateTimeOffset s_now = new(2026, 12, 18, 17, 0, 30, TimeSpan.Zero);
     private static readonly byte[] s_secret = [.. Enumerable.Range(0, 32).Select(i => (byte)i)];

@@ -10,7 +10,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Membership;
 
-public sealed class JoinClientTests
+internal sealed class JoinClientTests
 {
     private static readonly JoinApplication s_self = new() { Proof = default, Incarnation = 2, Name = "n2", Address = "b:1" };
 

@@ -14,7 +14,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Membership;
 
-public sealed class MembershipHandlerTests
+internal sealed class MembershipHandlerTests
 {
     private string _directory = "";
 

@@ -7,7 +7,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Membership;
 
-public sealed class NodeLifecycleTests
+internal sealed class NodeLifecycleTests
 {
     private string _directory = "";
 

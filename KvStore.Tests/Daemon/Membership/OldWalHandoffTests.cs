@@ -8,7 +8,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Membership;
 
-public sealed class OldWalHandoffTests
+internal sealed class OldWalHandoffTests
 {
     private const string Directory = "/data";
     private const int TooManyFiles = 24;

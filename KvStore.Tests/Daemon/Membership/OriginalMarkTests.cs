@@ -6,7 +6,7 @@ using Shouldly;
 namespace KvStore.Tests.Daemon.Membership;
 
 /// <summary>A data directory is told from its copies.</summary>
-public sealed class OriginalMarkTests
+internal sealed class OriginalMarkTests
 {
     private readonly OsFileSystem _files = new();
 

@@ -9,7 +9,7 @@ using Shouldly;
 namespace KvStore.Tests.Daemon.Membership;
 
 /// <summary>An operator can name the address of a node in the configuration, and in the command that founds or joins a cluster.</summary>
-public sealed class OwnAddressTests
+internal sealed class OwnAddressTests
 {
     [TestCase("", "", "127.0.0.1:7400")]
     [TestCase("", "host1", "host1:7400")]

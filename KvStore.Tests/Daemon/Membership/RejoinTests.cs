@@ -11,7 +11,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Membership;
 
-public sealed class RejoinTests
+internal sealed class RejoinTests
 {
     /// <summary>An error would end the process: an operator forces a recovery while this node asks the others to let it rejoin.</summary>
     [Test]

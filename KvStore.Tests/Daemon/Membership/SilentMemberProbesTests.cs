@@ -12,7 +12,7 @@ namespace KvStore.Tests.Daemon.Membership;
 
 /// <summary>The first of nine members probes the others.</summary>
 [FixtureLifeCycle(LifeCycle.InstancePerTestCase)]
-public sealed class SilentMemberProbesTests
+internal sealed class SilentMemberProbesTests
 {
     private static readonly ClusterMember[] s_members = [.. Enumerable.Range(1, 9).Select(SimCluster.Member)];
 

@@ -6,7 +6,7 @@ using Shouldly;
 namespace KvStore.Tests.Daemon.Membership;
 
 /// <summary>n2 hears from n1 that it was removed. Which of them is right?</summary>
-public sealed class SplitBrainTests
+internal sealed class SplitBrainTests
 {
     private const ulong ForceRecovered = TopologyReply.VersionsPerRescue + 6;
     private static readonly StatusReply s_own = Node(2, version: 5, uptimeMs: 900, 1, 3);

@@ -4,7 +4,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Notation;
 
-public sealed class MomentTextTests
+internal sealed class MomentTextTests
 {
     [TestCase("2031-03-04T18:00:00Z", 0)]
     [TestCase("2031-03-04t18:00:00z", 0)]

@@ -5,7 +5,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Notation;
 
-public sealed class NotationTests
+internal sealed class NotationTests
 {
     [TestCase("250ms", 250)]
     [TestCase("5s", 5_000)]

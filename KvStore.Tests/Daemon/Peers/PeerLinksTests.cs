@@ -19,7 +19,7 @@ using Shouldly;
 namespace KvStore.Tests.Daemon.Peers;
 
 /// <summary>The links of nodes whose cluster changes, on loopback. Their ids are above 100, as in a cluster that has seen many nodes.</summary>
-public sealed class PeerLinksTests
+internal sealed class PeerLinksTests
 {
     private readonly List<Node> _nodes = [];
 

@@ -4,7 +4,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Peers;
 
-public sealed class PeerTimeoutsTests
+internal sealed class PeerTimeoutsTests
 {
     [TestCase(300, 2, 5)]
     [TestCase(1_000, 2, 5)]

@@ -6,7 +6,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Peers;
 
-public sealed class ProbeScheduleTests
+internal sealed class ProbeScheduleTests
 {
     private static readonly ClusterMember[] s_one = [SimCluster.Member(1)];
 

@@ -13,7 +13,7 @@ using Shouldly;
 namespace KvStore.Tests.Daemon.Peers;
 
 [FixtureLifeCycle(LifeCycle.InstancePerTestCase)]
-public sealed class StartCheckTests
+internal sealed class StartCheckTests
 {
     private static readonly ClusterMember s_peer = SimCluster.Member(1);
 

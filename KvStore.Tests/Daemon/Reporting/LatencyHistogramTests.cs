@@ -5,7 +5,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Reporting;
 
-public sealed class LatencyHistogramTests
+internal sealed class LatencyHistogramTests
 {
     [Test]
     public void An_empty_one_has_no_quantiles()

@@ -11,7 +11,6 @@ using KvStore.Daemon.Ctl.Diagnose.Load;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Listeners.Http;
-using KvStore.Daemon.Listeners.Http.Legacy;
 using KvStore.Daemon.Membership.Lifecycle;
 using KvStore.Daemon.Notation;
 using KvStore.Daemon.Peers;
@@ -134,7 +133,7 @@ internal static class DaemonTargets
         new DecoderTarget
         {
             Name = "http-head",
-            Covers = ["LenientRequests.TryCorrect", "RequestHead.TryAllowMissingLength"],
+            Covers = ["RequestHead.TryAllowMissingLength"],
             Valid = random => Encoding.ASCII.GetBytes(random.Next(2) == 0
                 ? "GET /readyz?x=1 HTTP/1.1\r\nHost: x\r\n\r\n"
                 : "POST /v1/add/n HTTP/1.0\r\nHost: x\r\nConnection: close\r\n\r\n"),
@@ -246,7 +245,7 @@ internal static class DaemonTargets
     private static Decoded ReadHead(ReadOnlyMemory<byte> input)
     {
         var head = input.ToArray();
-        var isComplete = RequestHead.TryAllowMissingLength(head) & LenientRequests.TryCorrect(head);
+        var isComplete = RequestHead.TryAllowMissingLength(head);
         return isComplete ? Decoded.Of(head) : Decoded.Refused;
     }
 }

@@ -1,6 +1,7 @@
 using KvStore.Core.Node.Cluster.FailureDetection;
 using KvStore.Core.Node.Cluster.Leadership;
 using KvStore.Core.Node.Etcd.StateMachine;
+using KvStore.Core.Node.FastWrites.StateMachine;
 using KvStore.Core.Node.KeyHistories.StateMachine;
 using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Replicas.Replication;

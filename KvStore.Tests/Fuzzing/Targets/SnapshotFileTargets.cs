@@ -1,6 +1,7 @@
+using KvStore.Core.SnapshotFiles;
 using KvStore.Daemon.Backup;
-using KvStore.Protocol.Snapshots;
-using KvStore.Tests.Protocol.Snapshots;
+using KvStore.Protocol.Messages;
+using KvStore.Tests.SnapshotFiles;
 
 namespace KvStore.Tests.Fuzzing.Targets;
 
@@ -13,10 +14,10 @@ internal static class SnapshotFileTargets
         {
             Name = "snapshot-file",
             Covers = ["SnapshotReader", "SnapshotRecord", "SnapshotHead", "SnapshotEnd", "SnapshotPart", "SnapshotTally", "SnapshotCheck", "SnapshotTokens"],
-            Valid = random => SnapshotFiles.WriteWith(random.Next(2) == 0 ? null : SnapshotFiles.Tokens, SnapshotFiles.Random(random)),
+            Valid = random => SampleSnapshots.WriteWith(random.Next(2) == 0 ? null : SampleSnapshots.Tokens, SampleSnapshots.Random(random)),
             Read = Read,
             Refuses = [typeof(SnapshotException)],
-            Checksums = SnapshotFiles.Repair,
+            Checksums = SampleSnapshots.Repair,
             StatedBytes = 3L * SnapshotBlock.MaxBodyBytes,
             BytesPerByte = 60,
         },
@@ -24,10 +25,10 @@ internal static class SnapshotFileTargets
         {
             Name = "snapshot-increment",
             Covers = ["RestorePoint", "ChainMerge"],
-            Valid = random => SnapshotFiles.Link(2, 1, 2_000, [.. "abcde".Select(key => ($"{key}", new string('v', 40 * random.Next(3))))]),
+            Valid = random => SampleSnapshots.Link(2, 1, 2_000, [.. "abcde".Select(key => ($"{key}", new string('v', 40 * random.Next(3))))]),
             Read = ReadChain,
             Refuses = [typeof(SnapshotException)],
-            Checksums = SnapshotFiles.Repair,
+            Checksums = SampleSnapshots.Repair,
             StatedBytes = 3L * SnapshotBlock.MaxBodyBytes,
             BytesPerByte = 60,
         },
@@ -35,7 +36,7 @@ internal static class SnapshotFileTargets
 
     private static Decoded ReadChain(ReadOnlyMemory<byte> input)
     {
-        using var point = new RestorePoint("snapshot", new MemoryStream(SnapshotFiles.Link(1, 0, 1_000, ("a", "1"), ("z", "2"))));
+        using var point = new RestorePoint("snapshot", new MemoryStream(SampleSnapshots.Link(1, 0, 1_000, ("a", "1"), ("z", "2"))));
         point.Add(new ChainFile("increment", 1, 2_000), () => new MemoryStream(input.ToArray()));
         var records = point.Records().Count();
         return new Digest().Add(point.Tally().Digest).Done($"{records}");

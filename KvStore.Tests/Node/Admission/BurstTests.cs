@@ -1,7 +1,7 @@
 using System.Text;
 using Google.Protobuf;
+using KvStore.Core.Health;
 using KvStore.Core.Node.Etcd.Messages;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Simulation;

@@ -2,7 +2,6 @@ using System.Text;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;
-using KvStore.Protocol.Snapshots;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Simulation;
 using NUnit.Framework;
@@ -11,7 +10,7 @@ using Shouldly;
 namespace KvStore.Tests.Node.Backup;
 
 /// <summary>Clients copy a partition part by part, and get it as of one moment.</summary>
-public sealed class ExportTests
+internal sealed class ExportTests
 {
     private const int Records = 40;
     private static readonly string s_large = new('x', 60_000);

@@ -7,7 +7,7 @@ using Shouldly;
 namespace KvStore.Tests.Node.Etcd;
 
 /// <summary>Which of the waiters for a lock a feed wakes, and when.</summary>
-public sealed class LockQueueTests
+internal sealed class LockQueueTests
 {
     private const ulong WaiterHost = 7;
 
@@ -36,6 +36,16 @@ public sealed class LockQueueTests
             Change(ChangeKind.LeaseEnded).ShouldBe([next]);
             Heartbeat().ShouldBeEmpty();
         }
+    }
+
+    [Test]
+    public void A_position_cannot_be_moved_back_before_its_listing()
+    {
+        for (var i = 0; i < 3; i++) Change(ChangeKind.Put);
+        var listed = _log.PositionAt(2);
+        ulong[] indexes = [0, 1, 2, 3];
+        indexes.Where(index => _feed.LogAfter(listed with { Index = index }) is not null).ShouldBe([2UL, 3]);
+        indexes.ShouldAllBe(back => _feed.LogAfter(new FeedPosition(0, listed.Feed - back - 1, 1, null)) == null);
     }
 
     [Test]
@@ -163,7 +173,7 @@ public sealed class LockQueueTests
         for (var i = 0; i < seconds; i++) _feed.Check(_nowNs += 1_000_000_000, []);
     }
 
-    private bool TryHold(ulong watcher, ulong index = 0) => TryHold(watcher, new FeedPosition(0, _log.Id, index));
+    private bool TryHold(ulong watcher, ulong index = 0) => TryHold(watcher, _log.PositionAt(index));
 
     private bool TryHold(ulong watcher, FeedPosition position) => _feed.TryHold(
         new HeldPoll(new ChangesRequest { Prefix = s_key, IsQueued = true, PartitionCount = 16, Watcher = watcher, Positions = [position] }, ++_nowNs));

@@ -8,7 +8,7 @@ using Shouldly;
 namespace KvStore.Tests.Node.FastWrites;
 
 /// <summary>Which write keeps a key when a detached write is merged: the version decides first, then the timestamp.</summary>
-public sealed class ConflictRuleTests
+internal sealed class ConflictRuleTests
 {
     private static readonly LogIndex GcHorizon = new(5);
 

@@ -7,7 +7,7 @@ using Shouldly;
 namespace KvStore.Tests.Node.FastWrites;
 
 /// <summary>The writes that a node keeps until they are merged.</summary>
-public sealed class DetachedListTests
+internal sealed class DetachedListTests
 {
     private DetachedList _list = null!;
     private ulong _lsn;

@@ -9,7 +9,7 @@ using Shouldly;
 namespace KvStore.Tests.Node.FastWrites;
 
 /// <summary>Which fast writes only an abandoned log may have.</summary>
-public sealed class DetachedRecoveryTests
+internal sealed class DetachedRecoveryTests
 {
     private static readonly PartitionId Partition = new(3);
     private static readonly NodeId Author = new(3);

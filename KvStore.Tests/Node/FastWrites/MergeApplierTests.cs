@@ -1,4 +1,5 @@
 using System.Text;
+using KvStore.Core.Node.FastWrites.StateMachine;
 using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
@@ -11,7 +12,7 @@ using Shouldly;
 namespace KvStore.Tests.Node.FastWrites;
 
 /// <summary>What a Merge entry does to records, marks and journal.</summary>
-public sealed class MergeApplierTests
+internal sealed class MergeApplierTests
 {
     private const ulong MinuteMs = 60_000;
 

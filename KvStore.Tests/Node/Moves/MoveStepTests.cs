@@ -7,7 +7,7 @@ using Shouldly;
 namespace KvStore.Tests.Node.Moves;
 
 /// <summary>The steps from the current configuration to the wanted one: a golden script for each rule, and properties of all groups.</summary>
-public sealed class MoveStepTests
+internal sealed class MoveStepTests
 {
     private const int Nodes = 7;
 

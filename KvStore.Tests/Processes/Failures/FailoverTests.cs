@@ -103,8 +103,8 @@ internal sealed class FailoverTests
 
     private static async Task<KvdProcess> LeaderOfMostAsync(KvClient client, KvdCluster cluster)
     {
-        var leaders = (await client.TopologyAsync()).Leaders;
-        var led = await Task.WhenAll(cluster.Nodes.Select(async n => (Node: n, Id: (await client.StatusAsync(n.Endpoint)).Node)));
+        var leaders = (await client.Admin.TopologyAsync()).Leaders;
+        var led = await Task.WhenAll(cluster.Nodes.Select(async n => (Node: n, Id: (await client.Admin.StatusAsync(n.Endpoint)).Node)));
         return led.MaxBy(n => leaders.Count(l => l == n.Id)).Node;
     }
 

@@ -77,7 +77,7 @@ internal sealed class KillUnderLoadTests
 
     private static async Task FirstSuccessOnEveryPartition(KvClient client)
     {
-        var topology = await client.TopologyAsync();
+        var topology = await client.Admin.TopologyAsync();
         var left = new HashSet<int>(Enumerable.Range(0, topology.PartitionCount));
         var deadline = DateTime.UtcNow.AddSeconds(30);
         for (var i = 0; left.Count > 0 && DateTime.UtcNow < deadline; i++)

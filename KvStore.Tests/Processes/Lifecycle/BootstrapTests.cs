@@ -19,7 +19,7 @@ namespace KvStore.Tests.Processes.Lifecycle;
 /// <summary>Three hosts form a cluster: one bootstraps it, and the others join. A node that is killed meanwhile resumes where it stopped.</summary>
 [TestFixture]
 [Parallelizable]
-public sealed class BootstrapTests
+internal sealed class BootstrapTests
 {
     private static readonly MemberClient s_members = MemberClient.OverSockets(default);
 

@@ -78,7 +78,7 @@ internal sealed class LocalSocketTests
         try
         {
             await using var client = await KvClient.ConnectAsync(new KvClientOptions { Endpoints = [endpoint], CoordinatorOnly = true });
-            return (await client.StatusAsync(endpoint)).State == NodeState.NotInitialized;
+            return (await client.Admin.StatusAsync(endpoint)).State == NodeState.NotInitialized;
         }
         catch (KvException e) when (e.Code is KvError.Unreachable or KvError.Overloaded)
         {

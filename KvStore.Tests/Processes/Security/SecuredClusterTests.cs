@@ -12,7 +12,7 @@ namespace KvStore.Tests.Processes.Security;
 /// <summary>A client with a token gets in, and all others learn nothing.</summary>
 [TestFixture]
 [Parallelizable]
-public sealed class SecuredClusterTests
+internal sealed class SecuredClusterTests
 {
     private const int Unauthorized = 7;
 

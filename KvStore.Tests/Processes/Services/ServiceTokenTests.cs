@@ -1,7 +1,6 @@
 using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Daemon.Ctl.Tokens;
 using KvStore.Protocol.Client;
-using KvStore.Protocol.Messages;
 using KvStore.Tests.Daemon.Ctl;
 using NUnit.Framework;
 using Shouldly;

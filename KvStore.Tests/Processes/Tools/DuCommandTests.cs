@@ -46,16 +46,6 @@ internal sealed class DuCommandTests
     }
 
     [Test]
-    public async Task Nodes_of_an_older_release_are_asked_only_for_slashes()
-    {
-        (await SurveyAsync((byte)'/')).FolderCount.ShouldBe(0);
-        (await Should.ThrowAsync<KvException>(SurveyAsync((byte)':'))).Code.ShouldBe(KvError.UnsupportedVersion);
-
-        static Task<SizeSurvey> SurveyAsync(byte separator) => SizeSurvey.RunAsync(
-            FeatureLevel.Of(3), 1, [], 1, _ => Task.FromResult(new SizesReply(default, default, [], [])), [separator]);
-    }
-
-    [Test]
     public void Only_JSON_has_very_long_names_in_full()
     {
         Cluster.OutputOf("du", "long/").Split('\n').ShouldAllBe(line => line.Length <= 80);

@@ -3,6 +3,7 @@ using KvStore.Daemon.Backup;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
 using KvStore.Tests.Daemon.Ctl;
 using NUnit.Framework;
 using Shouldly;

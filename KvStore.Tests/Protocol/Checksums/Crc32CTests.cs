@@ -7,7 +7,7 @@ using Shouldly;
 namespace KvStore.Tests.Protocol.Checksums;
 
 [TestFixture]
-public sealed class Crc32CTests
+internal sealed class Crc32CTests
 {
     /// <summary>RFC 3720, appendix B.4, and the check value of the CRC catalogue.</summary>
     [Test]

@@ -11,7 +11,7 @@ using Shouldly;
 namespace KvStore.Tests.Protocol.Client;
 
 /// <summary>Lazy connections, cancellation, update loops, spans and metrics, against stub nodes that fail on purpose.</summary>
-public sealed class ApplicationClientTests
+internal sealed class ApplicationClientTests
 {
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(30);
 

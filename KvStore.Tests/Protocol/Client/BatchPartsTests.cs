@@ -9,7 +9,7 @@ using static KvStore.Tests.Protocol.Client.ClientOutcomeTests;
 namespace KvStore.Tests.Protocol.Client;
 
 /// <summary>The parts of a batch are retried as a single write is.</summary>
-public sealed class BatchPartsTests
+internal sealed class BatchPartsTests
 {
     private const int Partitions = 16;
 

@@ -8,7 +8,7 @@ using static KvStore.Tests.Protocol.Client.ClientOutcomeTests;
 namespace KvStore.Tests.Protocol.Client;
 
 /// <summary>No argument is ignored, and no failure looks like an answer.</summary>
-public sealed class ClientArgumentTests
+internal sealed class ClientArgumentTests
 {
     private static readonly byte[] s_key = "key"u8.ToArray();
 

@@ -8,7 +8,7 @@ using Shouldly;
 namespace KvStore.Tests.Protocol.Client;
 
 /// <summary>The outcome that the client reports for a failed request. It never retries a write without an id that may have been applied.</summary>
-public sealed class ClientOutcomeTests
+internal sealed class ClientOutcomeTests
 {
     private static readonly byte[] Key = "k"u8.ToArray();
     private static readonly byte[] Value = "v"u8.ToArray();

@@ -10,7 +10,7 @@ using static KvStore.Tests.Protocol.Client.ClientOutcomeTests;
 namespace KvStore.Tests.Protocol.Client;
 
 /// <summary>Where requests go, and how connections come and go under them.</summary>
-public sealed class ClientRoutingTests
+internal sealed class ClientRoutingTests
 {
     private const int Partitions = 16;
 
@@ -337,8 +337,8 @@ public sealed class ClientRoutingTests
         await using var client = await Connect([node]);
         client.KnownTopology.ShouldBeNull();
         (await Failure(client.PutAsync("k"u8.ToArray(), default))).Code.ShouldBe(KvError.NotInitialized);
-        (await client.StatusAsync(node.Address)).State.ShouldBe(NodeState.NotInitialized);
-        (await client.InitAsync(new InitRequest())).Size.ShouldBe((ushort)3);
+        (await client.Admin.StatusAsync(node.Address)).State.ShouldBe(NodeState.NotInitialized);
+        (await client.Admin.InitAsync(new InitRequest())).Size.ShouldBe((ushort)3);
     }
 
     [TestCase(KvError.WrongCluster)]

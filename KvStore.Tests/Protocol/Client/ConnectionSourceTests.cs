@@ -5,7 +5,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Protocol.Client;
 
-public sealed class ConnectionSourceTests
+internal sealed class ConnectionSourceTests
 {
     private const string Key = "9xLWPFpXJIiSmWN8d2K7jih6G5GYJJw1r6lHktmWhbI";
     private const string Secret = "c07d1be2";

@@ -8,7 +8,7 @@ using Shouldly;
 namespace KvStore.Tests.Protocol.Client;
 
 /// <summary>A primary may have applied a request as soon as it arrived. So the holder of a lock counts its time from before the first attempt.</summary>
-public sealed class HolderTimeTests
+internal sealed class HolderTimeTests
 {
     private const long TtlMs = 15_000;
     private const long KillAfterMs = 13_000;

@@ -5,7 +5,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Protocol.Client;
 
-public sealed class LargeWindowTests
+internal sealed class LargeWindowTests
 {
     private static readonly Deadline Soon = Deadline.After(TimeSpan.FromMilliseconds(20));
     private static readonly Deadline Late = Deadline.After(TimeSpan.FromMinutes(1));

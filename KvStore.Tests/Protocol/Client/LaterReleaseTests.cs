@@ -8,7 +8,7 @@ using static KvStore.Tests.Protocol.Client.ClientOutcomeTests;
 namespace KvStore.Tests.Protocol.Client;
 
 /// <summary>This client with nodes of a later release, which say more than it knows.</summary>
-public sealed class LaterReleaseTests
+internal sealed class LaterReleaseTests
 {
     private const FrameType Unknown = (FrameType)0x3d;
     private static readonly byte[] Key = "k"u8.ToArray();

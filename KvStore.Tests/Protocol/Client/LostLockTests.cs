@@ -9,7 +9,7 @@ namespace KvStore.Tests.Protocol.Client;
 
 /// <summary>A holder learns that its time is over without the timer thread, and without the thread pool.</summary>
 [NonParallelizable]
-public sealed class LostLockTests
+internal sealed class LostLockTests
 {
     [Test]
     public async Task A_holder_that_runs_before_its_timer_finds_the_lock_lost([Values] bool asksForReason)

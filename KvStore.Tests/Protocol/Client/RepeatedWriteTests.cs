@@ -7,7 +7,7 @@ using Shouldly;
 namespace KvStore.Tests.Protocol.Client;
 
 /// <summary>If the cluster supports idempotency ids, the client retries a strong write whose reply is lost, and reports the true outcome.</summary>
-public sealed class RepeatedWriteTests
+internal sealed class RepeatedWriteTests
 {
     private static readonly byte[] Key = "k"u8.ToArray();
     private static readonly byte[] Value = "v"u8.ToArray();

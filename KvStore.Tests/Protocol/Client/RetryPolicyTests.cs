@@ -6,7 +6,7 @@ using Shouldly;
 namespace KvStore.Tests.Protocol.Client;
 
 /// <summary>The rule about second attempts, case by case.</summary>
-public sealed class RetryPolicyTests
+internal sealed class RetryPolicyTests
 {
     [TestCase(KvError.NotLeader, Outcome.NotApplied, true, true)]
     [TestCase(KvError.Overloaded, Outcome.NotApplied, true, true)]

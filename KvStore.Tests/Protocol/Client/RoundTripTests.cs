@@ -4,7 +4,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Protocol.Client;
 
-public sealed class RoundTripTests
+internal sealed class RoundTripTests
 {
     [TestCase(0, 0)]
     [TestCase(3, 0)]

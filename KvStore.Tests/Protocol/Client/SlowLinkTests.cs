@@ -9,7 +9,7 @@ using static KvStore.Tests.Protocol.Client.ClientOutcomeTests;
 namespace KvStore.Tests.Protocol.Client;
 
 /// <summary>Nodes that are far away, or that this host does not reach at their addresses.</summary>
-public sealed class SlowLinkTests
+internal sealed class SlowLinkTests
 {
     [Test]
     [Slow]
@@ -34,7 +34,7 @@ public sealed class SlowLinkTests
         }, $"{directory.FullName}/kvd.sock");
         local.Topology = StubNode.TopologyOf([outer], 16);
         await using var client = await Connect([local]);
-        (await client.StatusAsync(outer.Address)).State.ShouldBe(NodeState.Up);
+        (await client.Admin.StatusAsync(outer.Address)).State.ShouldBe(NodeState.Up);
         await client.PutAsync("key"u8.ToArray(), default);
         outer.Connections.ShouldBe(0);
         directory.Delete(recursive: true);

@@ -8,7 +8,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Tests.Protocol.Client;
 
 /// <summary>A request as the stub node received it.</summary>
-public sealed record StubRequest(StubConnection Connection, FrameType Type, ulong Id, uint DeadlineMs, byte[] Body)
+internal sealed record StubRequest(StubConnection Connection, FrameType Type, ulong Id, uint DeadlineMs, byte[] Body)
 {
     public void Reply(FrameType type, Action<IBufferWriter<byte>> body) => Connection.Send(type, Id, body);
 
@@ -51,7 +51,7 @@ public sealed record StubRequest(StubConnection Connection, FrameType Type, ulon
 }
 
 /// <summary>One accepted connection of a stub node.</summary>
-public sealed class StubConnection(Socket socket)
+internal sealed class StubConnection(Socket socket)
 {
     private readonly Lock _gate = new();
 
@@ -75,7 +75,7 @@ public sealed class StubConnection(Socket socket)
 }
 
 /// <summary>A node as the client sees one. It listens on a port of its own, performs the handshake, and gives every request to a handler.</summary>
-public sealed class StubNode : IAsyncDisposable
+internal sealed class StubNode : IAsyncDisposable
 {
     /// <summary>The cluster time that nodes with <see cref="KnowsIds"/> report.</summary>
     public const ulong TimeMs = 1_764_000_000_000;

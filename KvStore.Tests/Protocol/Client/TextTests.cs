@@ -9,7 +9,7 @@ using Shouldly;
 namespace KvStore.Tests.Protocol.Client;
 
 /// <summary>Strings, JSON and times to live as arguments and results. No character is replaced silently.</summary>
-public sealed class TextTests
+internal sealed class TextTests
 {
     [Test]
     public void Every_kind_of_argument_gives_the_same_bytes()

@@ -6,7 +6,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Protocol.Client;
 
-public sealed class TickTimerTests
+internal sealed class TickTimerTests
 {
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(30);
 

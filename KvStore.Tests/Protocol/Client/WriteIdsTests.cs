@@ -6,7 +6,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Protocol.Client;
 
-public sealed class WriteIdsTests
+internal sealed class WriteIdsTests
 {
     private const ulong ClusterMs = 1_764_000_000_000;
     private const ulong SleptMs = 120_000;

@@ -4,7 +4,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Protocol.Hosting;
 
-public sealed class CacheEntryTests
+internal sealed class CacheEntryTests
 {
     [Test]
     public void The_format_is_fixed_and_other_records_are_no_entries()

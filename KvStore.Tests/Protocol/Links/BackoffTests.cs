@@ -5,7 +5,7 @@ using Shouldly;
 namespace KvStore.Tests.Protocol.Links;
 
 [Parallelizable]
-public sealed class BackoffTests
+internal sealed class BackoffTests
 {
     [Test]
     public void A_backoff_doubles_up_to_its_limit_until_it_is_reset()

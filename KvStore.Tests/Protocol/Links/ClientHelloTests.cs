@@ -7,7 +7,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Protocol.Links;
 
-public sealed class ClientHelloTests
+internal sealed class ClientHelloTests
 {
     [TestCase(SslProtocols.Tls12, false)]
     [TestCase(SslProtocols.Tls13, true)]

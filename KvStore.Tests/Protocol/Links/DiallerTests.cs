@@ -14,7 +14,7 @@ namespace KvStore.Tests.Protocol.Links;
 /// <summary>Both ways to a node, TCP and local socket, keep the same promises.</summary>
 [TestFixture(false)]
 [TestFixture(true)]
-public sealed class DiallerTests(bool isLocal)
+internal sealed class DiallerTests(bool isLocal)
 {
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(20);
 

@@ -10,7 +10,7 @@ using Shouldly;
 namespace KvStore.Tests.Protocol.Links;
 
 /// <summary>Name servers that are slow or down, and names with addresses at which no node answers.</summary>
-public sealed class DnsCacheTests
+internal sealed class DnsCacheTests
 {
     private static readonly TimeSpan s_long = TimeSpan.FromMinutes(10);
     private static readonly TimeSpan s_deadline = TimeSpan.FromSeconds(20);

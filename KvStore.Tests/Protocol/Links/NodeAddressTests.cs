@@ -4,7 +4,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Protocol.Links;
 
-public sealed class NodeAddressTests
+internal sealed class NodeAddressTests
 {
     [TestCase("127.0.0.1:7400", "127.0.0.1", 7400)]
     [TestCase("node-1.example:1", "node-1.example", 1)]

@@ -6,7 +6,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Protocol.Links;
 
-public sealed class ReceiveBufferTests
+internal sealed class ReceiveBufferTests
 {
     /// <summary>The frames fill several arrays, so some of them span two.</summary>
     [Test]

@@ -13,7 +13,7 @@ using Shouldly;
 namespace KvStore.Tests.Protocol.Links;
 
 /// <summary>How a TLS connection fails, and how it ends.</summary>
-public sealed class TlsEndTests
+internal sealed class TlsEndTests
 {
     private static readonly TimeSpan s_deadline = TimeSpan.FromSeconds(20);
 

@@ -13,7 +13,7 @@ namespace KvStore.Tests.Protocol.Links;
 /// <summary>On both kinds of link: that of clients, and that of event loops.</summary>
 [TestFixture(true)]
 [TestFixture(false)]
-public sealed class TlsLinkTests(bool isOnLoop)
+internal sealed class TlsLinkTests(bool isOnLoop)
 {
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(20);
     private static readonly CancellationToken Never = CancellationToken.None;

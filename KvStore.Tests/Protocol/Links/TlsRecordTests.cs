@@ -12,7 +12,7 @@ using Shouldly;
 namespace KvStore.Tests.Protocol.Links;
 
 /// <summary>The test carries the records of an established connection, and so decides how they are cut.</summary>
-public sealed class TlsRecordTests
+internal sealed class TlsRecordTests
 {
     private static readonly TimeSpan s_deadline = TimeSpan.FromSeconds(20);
 

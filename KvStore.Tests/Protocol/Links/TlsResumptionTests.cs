@@ -7,7 +7,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Protocol.Links;
 
-public sealed class TlsResumptionTests
+internal sealed class TlsResumptionTests
 {
     private static readonly TimeSpan s_deadline = TimeSpan.FromSeconds(20);
 

@@ -6,7 +6,7 @@ using Shouldly;
 namespace KvStore.Tests.Protocol.Messages;
 
 /// <summary>Every decoder: gives back what was encoded, and meets hostile bytes with nothing but <see cref="WireException"/>.</summary>
-public sealed class MessageCodecTests
+internal sealed class MessageCodecTests
 {
     private static readonly int Seed = Environment.TickCount & 0xffff;
 

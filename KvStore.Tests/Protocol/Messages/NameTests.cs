@@ -6,7 +6,7 @@ using Shouldly;
 namespace KvStore.Tests.Protocol.Messages;
 
 /// <summary>Names and numbers that others rely on.</summary>
-public sealed class NameTests
+internal sealed class NameTests
 {
     [Test]
     public void Every_error_has_a_name_of_its_own()

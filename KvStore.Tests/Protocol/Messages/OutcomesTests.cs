@@ -5,7 +5,7 @@ using Shouldly;
 namespace KvStore.Tests.Protocol.Messages;
 
 /// <summary>What several attempts of one request say together.</summary>
-public sealed class OutcomesTests
+internal sealed class OutcomesTests
 {
     [TestCase(Outcome.NotApplied, Outcome.NotApplied, false, Outcome.NotApplied)]
     [TestCase(Outcome.NotApplied, Outcome.Unknown, false, Outcome.Unknown)]

@@ -7,7 +7,7 @@ using static KvStore.Tests.Protocol.Messages.RandomValues;
 namespace KvStore.Tests.Protocol.Messages;
 
 /// <summary>A message type under test: how to make a random body of it, and how to decode a body and encode it again.</summary>
-public sealed record MessageCase(string Name, Func<Random, byte[]> Make, Func<ReadOnlyMemory<byte>, byte[]> Again)
+internal sealed record MessageCase(string Name, Func<Random, byte[]> Make, Func<ReadOnlyMemory<byte>, byte[]> Again)
 {
     public override string ToString() => Name;
 }

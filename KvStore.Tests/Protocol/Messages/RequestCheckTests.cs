@@ -6,7 +6,7 @@ using Shouldly;
 namespace KvStore.Tests.Protocol.Messages;
 
 /// <summary>The contract's limits, as servers judge requests by them.</summary>
-public sealed class RequestCheckTests
+internal sealed class RequestCheckTests
 {
     private static readonly byte[] Key = [1];
 

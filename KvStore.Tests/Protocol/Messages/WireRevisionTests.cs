@@ -5,7 +5,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Protocol.Messages;
 
-public sealed class WireRevisionTests
+internal sealed class WireRevisionTests
 {
     [Test]
     public void The_text_form_is_the_documented_one()

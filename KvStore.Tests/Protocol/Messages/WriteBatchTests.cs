@@ -4,7 +4,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Protocol.Messages;
 
-public sealed class WriteBatchTests
+internal sealed class WriteBatchTests
 {
     private static readonly WriteOperation[] Operations =
     [

@@ -7,7 +7,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Protocol.Wire;
 
-public sealed class FrameTests
+internal sealed class FrameTests
 {
     private static readonly FrameOptions WithEverything = new(1500, new TraceContext(new UInt128(1, 2), 3, 1));
     private static readonly int Seed = Environment.TickCount & 0xffff;

@@ -5,7 +5,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Protocol.Wire;
 
-public sealed class KeyPartitionTests
+internal sealed class KeyPartitionTests
 {
     [TestCase("user/42", "user/42")]
     [TestCase("{a}b", "a")]

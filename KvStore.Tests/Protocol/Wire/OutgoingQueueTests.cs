@@ -9,7 +9,7 @@ using Shouldly;
 namespace KvStore.Tests.Protocol.Wire;
 
 [TestFixture]
-public sealed class OutgoingQueueTests
+internal sealed class OutgoingQueueTests
 {
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(20);
 

@@ -38,7 +38,7 @@ internal sealed class AcknowledgedWrites(Checks checks, string connection, int v
     public async Task<string[]> WriteAsync(int count, Action? fault = null)
     {
         await using var client = await ConnectAsync();
-        var members = (await client.TopologyAsync(cancellation: stop)).Members;
+        var members = (await client.Admin.TopologyAsync(cancellation: stop)).Members;
         using var end = CancellationTokenSource.CreateLinkedTokenSource(stop);
         var primaries = new ConcurrentQueue<ushort>();
         var lastError = "none";
@@ -123,7 +123,7 @@ internal sealed class AcknowledgedWrites(Checks checks, string connection, int v
         {
             var options = Options with { Endpoints = [endpoint], CoordinatorOnly = true };
             await using var client = await KvClient.ConnectAsync(options, stop);
-            var members = (await client.TopologyAsync(cancellation: stop)).Members;
+            var members = (await client.Admin.TopologyAsync(cancellation: stop)).Members;
             var node = members.Single(member => member.Address == endpoint).Node;
             var prefix = Encoding.UTF8.GetBytes(Prefix);
             var scan = new ScanRequest { Prefix = prefix, Consistency = ReadConsistency.Nearest };

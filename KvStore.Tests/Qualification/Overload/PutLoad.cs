@@ -1,5 +1,5 @@
 using System.Diagnostics;
-using KvStore.Protocol.Wire;
+using KvStore.Protocol.Links;
 
 namespace KvStore.Tests.Qualification.Overload;
 

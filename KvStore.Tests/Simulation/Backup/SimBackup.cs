@@ -1,9 +1,9 @@
 using System.Text;
 using KvStore.Core.Primitives;
+using KvStore.Core.SnapshotFiles;
 using KvStore.Daemon.Backup;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
-using KvStore.Protocol.Snapshots;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Simulation.Coordination;
 using Shouldly;

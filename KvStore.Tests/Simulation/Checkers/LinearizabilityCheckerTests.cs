@@ -8,7 +8,7 @@ using static KvStore.Tests.Simulation.Checkers.RegisterOutcome;
 namespace KvStore.Tests.Simulation.Checkers;
 
 [NonParallelizable]
-public sealed class LinearizabilityCheckerTests
+internal sealed class LinearizabilityCheckerTests
 {
     [Test]
     public void An_empty_history_is_linearizable() => LinearizabilityChecker.Check([]).Verdict.ShouldBe(LinearizabilityVerdict.Linearizable);

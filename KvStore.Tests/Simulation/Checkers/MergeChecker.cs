@@ -1,4 +1,5 @@
 using KvStore.Core.Node;
+using KvStore.Core.Node.FastWrites.StateMachine;
 using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;

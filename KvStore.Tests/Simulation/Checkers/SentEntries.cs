@@ -1,6 +1,6 @@
 using System.Buffers.Binary;
+using KvStore.Core.Node.FastWrites.StateMachine;
 using KvStore.Core.Node.Replicas.Replication;
-using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;

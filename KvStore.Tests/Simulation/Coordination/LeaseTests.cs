@@ -220,29 +220,6 @@ internal sealed class LeaseTests
         scene.MustBeClean();
     }
 
-    [Test]
-    public void Level_1_refuses_each_new_operation_before_it_is_logged()
-    {
-        using var scene = new CoordinationScene(SimCluster.SmallOptions with { FeatureLevel = 1 });
-        var put = scene.Writer.Put(Tag + "name");
-        WriteOperation[] operations =
-        [
-            WriteOperation.Add(s_name, 1), WriteOperation.Grant(s_name, 1, TimeSpan.FromSeconds(5)), WriteOperation.Renew(s_name, 1),
-            WriteOperation.Revoke(s_name, 1), put with { Lease = 1 }, put with { ReturnsPrevious = true }, put with { Condition = WriteCondition.IfPresent },
-        ];
-        var applied = Applied();
-        foreach (var batch in operations.SelectMany(operation => (WriteOperation[][])[[operation], [put, operation]]))
-        {
-            var refusal = scene.Cluster.Await(Send(scene, batch)).Error.ShouldNotBeNull();
-            (refusal.Code, refusal.Outcome).ShouldBe((KvError.UnsupportedVersion, Outcome.NotApplied));
-            (refusal.Message + refusal.Advice).ShouldContain("finalize-upgrade");
-        }
-
-        Applied().ShouldBe(applied);
-
-        ulong Applied() => scene.Cluster[scene.Primary].StoreOf(scene.Cluster.PartitionOf(Tag))!.Applied.Index.Value;
-    }
-
     private static SimReply Send(CoordinationScene scene, params WriteOperation[] operations) =>
         scene.Cluster.Send(scene.Primary, FrameType.Write, body => WriteRequest.Encode(body, WriteMode.Strong, operations));
 

@@ -9,7 +9,7 @@ using Shouldly;
 namespace KvStore.Tests.Simulation.Disks;
 
 /// <summary>The disk of a node is older than one of its replicas, and the files in which the others remember how much it had acknowledged are gone.</summary>
-public sealed class ForgottenReplicaTests
+internal sealed class ForgottenReplicaTests
 {
     private const long Second = 1_000_000_000;
 

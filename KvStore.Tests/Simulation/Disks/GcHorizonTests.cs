@@ -89,21 +89,29 @@ internal sealed class GcHorizonTests
     }
 
     /// <summary>
-    /// Below level 4, it even loses its membership. Its writes still count as long as it was not away for too long,
+    /// It may even lose its membership. Its writes still count as long as it was not away for too long,
     /// even if no peer has ever received its heartbeats.
     /// </summary>
     [Test]
-    public void A_GC_horizon_waits_for_a_node_whose_replicas_have_moved_to_others([Values(3, 4)] byte level, [Values] bool haveRestarted)
+    public void A_GC_horizon_waits_for_a_node_whose_replicas_have_moved_to_others(
+        [Values] bool isRemoved, [Values] bool haveRestarted)
     {
-        using var cluster = Started(level, 4, SmallOptions with { DeadNodeTimeoutMs = 5_000, TombstoneMs = 600_000, FeatureLevel = level });
+        var options = SmallOptions with { DeadNodeTimeoutMs = isRemoved ? 0 : 5_000, TombstoneMs = 600_000 };
+        using var cluster = Started(isRemoved ? 3u : 4, 4, options);
         Fill(cluster);
         var key = KeyOn(cluster, 4);
         Isolate(cluster, 4);
         cluster.Await(cluster.Put(4, key, "alone", WriteMode.Fast)).Written.Detached.ShouldBeTrue();
+        if (isRemoved)
+        {
+            cluster.World.RunFor(5 * Second);
+            cluster.Await(cluster.SendChange(1, new ChangeRequest.Retire("sim4"))).Error.ShouldBeNull();
+        }
+
         cluster.World.RunUntil(() => Enumerable.Range(1, 3).All(node => cluster[node].Topology.Operations is [{ IsOpen: false }]), 120 * Second)
             .ShouldBeTrue(Told(cluster));
         if (haveRestarted) RestartAllBut(cluster, 4);
-        if (level == 3)
+        if (isRemoved)
         {
             BlockedReasons(cluster).Select(gcHorizon => (gcHorizon.Obstacle, gcHorizon.Node)).Distinct()
                 .ShouldBe([(FloorObstacle.Removed, (ushort)4)], "it is named before anything is deleted");
@@ -114,7 +122,7 @@ internal sealed class GcHorizonTests
         Deletions(cluster, 1).ShouldBePositive();
 
         cluster.Network.Heal();
-        cluster.World.RunUntil(() => level == 3 ? cluster.HandedOver.Contains(4) : cluster[4].Counters.DetachedWrites == 0, 20 * Second)
+        cluster.World.RunUntil(() => isRemoved ? cluster.HandedOver.Contains(4) : cluster[4].Counters.DetachedWrites == 0, 20 * Second)
             .ShouldBeTrue(Told(cluster));
         cluster.Await(cluster.Get(1, key)).Value.ShouldBe("alone", Told(cluster));
         cluster.Running.Sum(node => node.Counters.Superseded).ShouldBe(0);

@@ -7,7 +7,7 @@ using Shouldly;
 namespace KvStore.Tests.Simulation.Disks;
 
 /// <summary>A node that starts on an old copy of its disk has lost acknowledged entries and its vote.</summary>
-public sealed class OldDiskTests
+internal sealed class OldDiskTests
 {
     private const long Second = 1_000_000_000;
     private const long Ms = 1_000_000;

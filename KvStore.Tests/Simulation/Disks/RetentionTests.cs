@@ -53,22 +53,6 @@ internal sealed class RetentionTests
     }
 
     [Test]
-    [Slow]
-    public void A_full_disk_gets_the_space_of_the_history_back_once_the_upgrade_is_final()
-    {
-        using var cluster = WithHistory(SmallReserve with { FeatureLevel = 2 });
-        Overwrite(cluster, 300);
-        Fill(cluster);
-        cluster.World.RunFor(30 * Second);
-        cluster.Await(cluster.Put(1, "other", "v")).Error!.Code.ShouldBe(KvError.DiskFull);
-        cluster[1].Health!.UsageWarnings.ShouldHaveSingleItem().Advice.ShouldContain("finalize-upgrade");
-
-        cluster.Spread(cluster.Topology.Next(cluster.Topology.Members, level: FeatureLevel.Of(3)));
-        AwaitSpace(cluster);
-        cluster[1].Health!.Sentence.ShouldContain("etcd history is limited to 4 MiB for lack of disk space");
-    }
-
-    [Test]
     public void One_large_revision_does_not_take_the_history_below_its_floor()
     {
         using var cluster = WithHistory(SmallReserve);

@@ -56,11 +56,5 @@ internal sealed class EtcdCluster : IDisposable
 
     public void RunFor(int seconds) => Cluster.World.RunFor(seconds * Second);
 
-    public void FinalizeUpgrade(byte level = 3)
-    {
-        Cluster.Spread(Cluster.Topology.Next(Cluster.Topology.Members, level: FeatureLevel.Of(level)));
-        RunFor(2);
-    }
-
     public void Dispose() => Cluster.Dispose();
 }

@@ -84,13 +84,11 @@ internal sealed class ImportOperationTests
     }
 
     [Test]
-    public void Only_well_formed_strong_operations_at_level_6_pass()
+    public void Only_well_formed_strong_operations_pass()
     {
         foreach (var valid in (WriteOperation[])[RaiseTo(MaxNumber), Imported("{etcd}k")])
         {
             ViewOf(valid).Check().ShouldBeNull();
-            ViewOf(valid).CheckLevel(6).ShouldBeNull();
-            ViewOf(valid).CheckLevel(5).ShouldNotBeNull();
             ViewOf(valid, WriteMode.Fast).Check().ShouldNotBeNull();
             ViewOf(valid with { Value = new byte[7] }).Check().ShouldNotBeNull();
             ViewOf(valid with { Key = "other"u8.ToArray() }).Check().ShouldNotBeNull();

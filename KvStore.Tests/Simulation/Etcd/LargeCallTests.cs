@@ -93,23 +93,6 @@ internal sealed class LargeCallTests
     }
 
     [Test]
-    public void The_larger_limits_wait_for_the_end_of_the_upgrade()
-    {
-        using var etcd = new EtcdCluster(SimCluster.SmallOptions with { FeatureLevel = 2 });
-        etcd.Grant(7);
-        etcd.Write(Enumerable.Range(0, 1_001).Select(n => Op(Put($"k{n}", lease: n < 1_000 ? 7 : 0))));
-        Action[] calls = [() => etcd.Write([Op(Put("k", lease: 7))]), () => etcd.Grant(8, ttl: 9_000_000_000), () => etcd.Write("-k*")];
-        foreach (var call in calls) Should.Throw<EtcdException>(call).Message.ShouldContain("finalize-upgrade");
-        etcd.FinalizeUpgrade();
-        calls[0]();
-        calls[1]();
-        KeysOf(etcd, 7).Count.ShouldBe(1_001);
-        calls[2]();
-        etcd.RunFor(10);
-        etcd.Call(new EtcdCall { LeaseTimeToLive = new() { ID = 8 } }, LeaseTimeToLiveResponse.Parser).TTL.ShouldBeInRange(8_999_999_900, 9_000_000_000);
-    }
-
-    [Test]
     [Slow]
     public void A_lease_takes_ten_thousand_keys_and_ends_them_in_one_revision()
     {

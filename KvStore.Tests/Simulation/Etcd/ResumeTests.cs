@@ -72,20 +72,6 @@ internal sealed class ResumeTests
     }
 
     [Test]
-    public void The_upgrade_keeps_every_row_and_then_drops_the_old_ones_too()
-    {
-        using var etcd = new EtcdCluster(SimCluster.SmallOptions with { FeatureLevel = 2, EtcdHistoryMs = 30_000 });
-        for (var i = 0; i < 40; i++) etcd.Write($"k{i}");
-        etcd.FinalizeUpgrade();
-        for (var i = 40; i < 120; i++) etcd.Write($"k{i}");
-        etcd.History("k*", from: 1).Changes.Select(change => change.Record.ModRevision).ShouldBe(Enumerable.Range(2, 120).Select(n => (long)n));
-        etcd.Read(Range("k*", revision: 11)).Count.ShouldBe(10);
-        etcd.RunFor(35);
-        etcd.OldestRows.ShouldBe([121, 121, 121]);
-        etcd.History("quiet*", from: 1).Next.ShouldBe(122);
-    }
-
-    [Test]
     public void After_a_forced_recovery_revisions_go_on_and_old_watches_must_list_again()
     {
         using var etcd = new EtcdCluster(SimCluster.SmallOptions);

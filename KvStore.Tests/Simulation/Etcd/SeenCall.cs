@@ -3,7 +3,6 @@ using Google.Protobuf;
 using KvStore.Core.Node.Etcd.Messages;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
-using KvStore.Protocol.Wire;
 
 namespace KvStore.Tests.Simulation.Etcd;
 

@@ -2,7 +2,6 @@ using System.Collections.Immutable;
 using KvStore.Core.Node.Etcd;
 using KvStore.Core.Node.Etcd.Messages;
 using KvStore.Protocol.Messages;
-using KvStore.Protocol.Wire;
 
 namespace KvStore.Tests.Simulation.Etcd;
 

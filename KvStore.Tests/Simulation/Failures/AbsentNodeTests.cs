@@ -1,6 +1,6 @@
+using KvStore.Core.Health;
 using KvStore.Core.Primitives;
 using KvStore.Core.Ring;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using NUnit.Framework;
@@ -15,13 +15,12 @@ internal sealed class AbsentNodeTests
     private const int TimeoutMs = 5_000;
 
     [Test]
-    public void Below_level_4_a_node_that_stays_away_is_removed_when_others_have_its_data([Range(1, 3)] int seed)
+    public void A_retired_node_is_removed_when_others_have_its_data([Range(1, 3)] int seed)
     {
         using var cluster = Started(seed);
         for (var i = 0; i < 30; i++) cluster.Await(cluster.Put(1, $"k{i}", $"{i}")).Type.ShouldBe(FrameType.WriteReply);
         cluster.Crash(4);
-        cluster.World.RunFor(TimeoutMs * 1_000_000L);
-        cluster[1].Topology.Operations.ShouldBeEmpty();
+        Retire(cluster);
         cluster.World.RunUntil(() => cluster.Running.All(node => node.Topology.Members.Length == 3), 120 * Second).ShouldBeTrue(cluster.Told);
         var operation = cluster[1].Topology.Operations.ShouldHaveSingleItem();
         (operation.Title, operation.Result).ShouldBe(("sim4 is down, so others take its data", OperationResult.Done));
@@ -31,10 +30,11 @@ internal sealed class AbsentNodeTests
     }
 
     [Test]
-    public void Below_level_4_a_node_that_returns_in_time_keeps_its_replicas([Range(1, 3)] int seed)
+    public void A_retired_node_that_returns_in_time_keeps_its_replicas([Range(1, 3)] int seed)
     {
         using var cluster = Started(seed);
         cluster.Crash(4);
+        Retire(cluster);
         cluster.World.RunUntil(() => cluster[1].Topology.Operations.Length == 1, 60 * Second).ShouldBeTrue(cluster.Told);
         cluster.Restart(4);
         cluster.World.RunUntil(() => cluster.Running.All(node => node.Topology.Operations is [{ Result: OperationResult.Cancelled }]), 30 * Second)
@@ -67,9 +67,15 @@ internal sealed class AbsentNodeTests
         cluster.World.RunUntil(() => cluster[1].Topology.Members.Length == 3, 60 * Second).ShouldBe(isSilentBefore, cluster.Told);
     }
 
+    private static void Retire(SimCluster cluster)
+    {
+        cluster.World.RunFor(TimeoutMs * 1_000_000L);
+        cluster.Await(cluster.SendChange(1, new ChangeRequest.Retire("sim4"))).Error.ShouldBeNull();
+    }
+
     private static SimCluster Started(int seed)
     {
-        var options = SimCluster.SmallOptions with { DeadNodeTimeoutMs = 1_000, RemovalTimeoutMs = TimeoutMs, FeatureLevel = 3 };
+        var options = SimCluster.SmallOptions with { DeadNodeTimeoutMs = 60_000 };
         var cluster = new SimCluster((ulong)seed, nodes: 4, partitions: 16, options);
         cluster.World.RunUntil(() => cluster.Running.All(node => node.HasCaughtUp) && cluster.EveryPartitionIsLed(), 20 * Second).ShouldBeTrue(cluster.Told);
         return cluster;

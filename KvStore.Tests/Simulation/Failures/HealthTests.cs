@@ -1,8 +1,8 @@
+using KvStore.Core.Health;
 using KvStore.Core.Node;
 using KvStore.Core.Node.Requests.Admin;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using NUnit.Framework;

@@ -3,7 +3,6 @@ using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;
-using KvStore.Protocol.Snapshots;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Simulation.Disks;
 using NUnit.Framework;

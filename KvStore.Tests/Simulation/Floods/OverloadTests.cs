@@ -1,6 +1,6 @@
 using System.Text;
+using KvStore.Core.Health;
 using KvStore.Core.Node.Runtime;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using NUnit.Framework;

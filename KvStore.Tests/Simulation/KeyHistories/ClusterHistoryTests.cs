@@ -165,13 +165,6 @@ internal sealed class ClusterHistoryTests
         cluster.Timeline.Any(line => line.Contains("lose their oldest changes, because")).ShouldBe(shrinks);
     }
 
-    [Test]
-    public void It_needs_a_finished_upgrade()
-    {
-        using var cluster = Started(SimCluster.SmallOptions with { FeatureLevel = 2 });
-        cluster.Await(cluster.SendChange(1, new ChangeRequest.EnableHistory("a"u8.ToArray()))).Error!.Message.ShouldContain("finalize-upgrade");
-    }
-
     private static SimCluster Started(NodeOptions options) => new SimCluster(1, 3, 16, options).Led(3 * Second);
 
     private static void Enable(SimCluster cluster, string prefix, ulong forMs = 0)

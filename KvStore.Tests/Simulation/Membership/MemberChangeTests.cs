@@ -1,7 +1,7 @@
+using KvStore.Core.Health;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Ring;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Wire;
 using NUnit.Framework;
 using Shouldly;

@@ -1,5 +1,5 @@
 using KvStore.Core.Node.DataDirectory;
-using KvStore.Core.Node.Replicas.Detached;
+using KvStore.Core.Node.FastWrites.Replicas;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;

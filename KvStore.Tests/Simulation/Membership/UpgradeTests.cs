@@ -1,5 +1,5 @@
+using KvStore.Core.Health;
 using KvStore.Core.Node.Runtime;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 using NUnit.Framework;
 using Shouldly;
@@ -15,7 +15,7 @@ internal sealed class UpgradeTests
     /// <summary>A member counts as up until it has been silent for a second, and a change may take another two.</summary>
     private const long GraceNs = 3 * Second;
 
-    private static readonly NodeOptions s_old = SimCluster.SmallOptions with { FeatureLevel = 1, TrialHourMs = 1 };
+    private static readonly NodeOptions s_old = SimCluster.SmallOptions with { FeatureLevel = 7, TrialHourMs = 1 };
 
     [Test]
     public void The_level_rises_by_itself_when_all_have_run_the_newer_release_long_enough()
@@ -24,7 +24,7 @@ internal sealed class UpgradeTests
         for (var node = 1; node <= 3; node++)
         {
             cluster.World.RunFor(20 * Second);
-            LevelOf(cluster).Trial.ShouldBe((byte)1, "one is older");
+            LevelOf(cluster).Trial.ShouldBe((byte)7, "one is older");
             Upgrade(cluster, node);
         }
 
@@ -34,8 +34,8 @@ internal sealed class UpgradeTests
         cluster.World.RunFor(30 * Second);
         LevelOf(cluster).TrialHours.ShouldBeInRange((ushort)10, (ushort)12, "it waits for the one that is away");
         cluster.Restart(2);
-        cluster.World.RunUntil(() => LevelOf(cluster).Number == 2, (UpgradeNews.TrialHours + 60) * Second).ShouldBeTrue(cluster.Told);
-        cluster.World.RunUntil(() => cluster.Running.All(node => node.Topology.Level == FeatureLevel.Of(2)), 2 * Second).ShouldBeTrue(cluster.Told);
+        cluster.World.RunUntil(() => LevelOf(cluster).Number == 8, (UpgradeNews.TrialHours + 60) * Second).ShouldBeTrue(cluster.Told);
+        cluster.World.RunUntil(() => cluster.Running.All(node => node.Topology.Level == FeatureLevel.Of(8)), 2 * Second).ShouldBeTrue(cluster.Told);
     }
 
     [Test]
@@ -47,13 +47,13 @@ internal sealed class UpgradeTests
         var wasReadyNs = new long[4];
 
         // A step upgrades a given node with a chance of 1 in 60, so a seed may need many hundreds.
-        for (var step = 0; step < 3_000 && LevelOf(cluster).Number == 1; step++)
+        for (var step = 0; step < 3_000 && LevelOf(cluster).Number == 7; step++)
         {
             var node = random.Next(1, 4);
             if (!cluster.IsUp(node))
             {
                 isNewer[node] = random.Chance(3, 4);
-                cluster.Options = s_old with { FeatureLevel = isNewer[node] ? (byte)2 : (byte)1 };
+                cluster.Options = s_old with { FeatureLevel = isNewer[node] ? (byte)8 : (byte)7 };
                 cluster.Restart(node);
             }
             else if (random.Chance(1, 15)) cluster.Kill(node);
@@ -64,7 +64,7 @@ internal sealed class UpgradeTests
                 if (cluster.IsUp(member) && isNewer[member]) wasReadyNs[member] = cluster.World.NowNs;
         }
 
-        LevelOf(cluster).Number.ShouldBe((byte)2, "sooner or later all are there");
+        LevelOf(cluster).Number.ShouldBe((byte)8, "sooner or later all are there");
         for (var member = 1; member <= 3; member++) (cluster.World.NowNs - wasReadyNs[member]).ShouldBeLessThan(GraceNs, $"{member}: {cluster.Told}");
     }
 
@@ -73,7 +73,7 @@ internal sealed class UpgradeTests
     public void Finalizing_right_after_the_last_restart_succeeds([Values(0, 3)] int downSeconds, [Range(1, 6)] int seed)
     {
         using var cluster = new SimCluster((ulong)seed, 3, 16, s_old with { TrialHourMs = 3_600_000 }).Led(5 * Second);
-        cluster.Options = cluster.Options with { FeatureLevel = 2 };
+        cluster.Options = cluster.Options with { FeatureLevel = 8 };
         foreach (var node in Enumerable.Range(seed, 3).Select(turn => 1 + (turn % 3)))
         {
             cluster.World.RunFor(5 * Second);
@@ -85,12 +85,12 @@ internal sealed class UpgradeTests
         bool AllAreUp() => cluster.Running.All(node => cluster.Running.All(other => node.IsAlive(other.Self)));
         cluster.World.RunUntil(AllAreUp, 5 * Second).ShouldBeTrue(cluster.Told);
         cluster.Await(cluster.SendChange(1, new ChangeRequest.FinalizeUpgrade())).Error.ShouldBeNull(cluster.Told);
-        cluster.World.RunUntil(() => LevelOf(cluster).Number == 2, 2 * Second).ShouldBeTrue(cluster.Told);
+        cluster.World.RunUntil(() => LevelOf(cluster).Number == 8, 2 * Second).ShouldBeTrue(cluster.Told);
     }
 
     private static void Upgrade(SimCluster cluster, int node)
     {
-        cluster.Options = s_old with { FeatureLevel = 2 };
+        cluster.Options = s_old with { FeatureLevel = 8 };
         cluster.Kill(node);
         cluster.Restart(node);
     }

@@ -96,7 +96,7 @@ internal static class CoordinationBugs
     private static PlantedBug[] Watches =>
     [
         new("position-of-another-feed", "an index means nothing in another history",
-            new PlantedEdit(FeedLog, "position.Feed == id", "position.Feed != 0"))
+            new PlantedEdit(FeedLog, "&& IsIssued(position)", "&& position.Feed != 0"))
         {
             Story = "A_position_from_another_cluster_begins_a_listing",
         },
@@ -153,10 +153,5 @@ internal static class CoordinationBugs
             new PlantedEdit(
                 "KvStore.Core/Storage/Table/StoredRecord.cs", "RecordHeader.Write(destination, index, info)",
                 "RecordHeader.Write(destination, index, info with { Lease = 0 })")),
-        new("new-operation-at-level-1", "no entry halts a replica of the older release",
-            new PlantedEdit("KvStore.Core/Node/Requests/Data/WriteKeys.cs", "coordinator.ThisNode.Topology.Level.Number", "FeatureLevel.Coordination"))
-        {
-            Story = "Level_1_refuses_each_new_operation_before_it_is_logged",
-        },
     ];
 }

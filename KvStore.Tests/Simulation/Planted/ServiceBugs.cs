@@ -1,6 +1,6 @@
 using KvStore.Tests.Daemon.Ctl.Services.Fleet;
 using KvStore.Tests.Node;
-using KvStore.Tests.Protocol.Services;
+using KvStore.Tests.Rollouts;
 
 namespace KvStore.Tests.Simulation.Planted;
 
@@ -8,16 +8,17 @@ namespace KvStore.Tests.Simulation.Planted;
 internal static class ServiceBugs
 {
     private const string NeverFalse = "status 0 is never said of a dead service";
+    private const string Rollouts = "KvStore.Core/Rollouts";
     private const string Services = "KvStore.Protocol/Services";
     private const string Choice = "KvStore.Daemon/Ctl/Services/Exec/ValueChoice.cs";
 
     public static IReadOnlyList<PlantedBug> All =>
     [
-        InFleet("failure-becomes-loss", NeverFalse, $"{Services}/RolloutJudge.cs",
+        InFleet("failure-becomes-loss", NeverFalse, $"{Rollouts}/RolloutJudge.cs",
             "received.Report.Has(ServiceMarks.HasFailed) && IsAboutLatest(received)",
             "IsRunning(received) && IsAboutLatest(received)"),
         new("any-successor-ends-failure", NeverFalse,
-            new PlantedEdit($"{Services}/Successors.cs", "passed.Follow(old)", "any.Follow(old)"))
+            new PlantedEdit($"{Rollouts}/Successors.cs", "passed.Follow(old)", "any.Follow(old)"))
         {
             Story = nameof(FailureTests.Only_a_successor_that_has_passed_ends_a_failure),
         },

@@ -12,12 +12,11 @@ namespace KvStore.Tests.Simulation.ReadsAndWrites;
 [Parallelizable(ParallelScope.All)]
 internal sealed class ListingTests
 {
-    /// <param name="level">Below 7, only the node that is asked applies the filter.</param>
     [Test]
-    public void Its_pages_equal_a_folding_of_all_live_keys([Values(6, 7)] byte level, [Range(1, 3)] int seed)
+    public void Its_pages_equal_a_folding_of_all_live_keys([Range(1, 3)] int seed)
     {
         var random = new Prng((ulong)seed);
-        using var cluster = new SimCluster((ulong)seed, 3, 16, SimCluster.SmallOptions with { FeatureLevel = level });
+        using var cluster = new SimCluster((ulong)seed, 3, 16, SimCluster.SmallOptions);
         var keys = Enumerable.Range(0, 2_000).Select(_ => Word(1, 8)).Distinct().Order(StringComparer.Ordinal).ToList();
         Write(cluster.Led(), keys.Select(key => Put(key, random.Chance(1, 500) ? 70_000 : 100)));
         var live = keys.Where(_ => random.Chance(2, 3)).ToList();

@@ -1,6 +1,6 @@
 using System.Text;
+using KvStore.Core.Timelines;
 using KvStore.Protocol.Messages;
-using KvStore.Protocol.Tracing;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Simulation.Sites;
 using NUnit.Framework;

@@ -1,10 +1,10 @@
+using KvStore.Core.Health;
 using KvStore.Core.Node;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 using KvStore.Core.Ring;
 using KvStore.Protocol.Client;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 using KvStore.Tests.Ring;
 using Shouldly;

@@ -1,7 +1,6 @@
+using KvStore.Core.Health;
 using KvStore.Core.Primitives;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
-using KvStore.Protocol.Wire;
 using NUnit.Framework;
 using Shouldly;
 

@@ -7,7 +7,7 @@ using Shouldly;
 namespace KvStore.Tests.Storage.Compaction;
 
 /// <summary>Tests what compaction keeps and drops, and how it frees disk space.</summary>
-public sealed class CompactionTests
+internal sealed class CompactionTests
 {
     private SimEngine _sim = null!;
     private PartitionStore _store = null!;

@@ -10,7 +10,7 @@ using Shouldly;
 namespace KvStore.Tests.Storage.Compaction;
 
 /// <summary>Corruption in a table is repaired: lost records are copied from a healthy store, and the rest is rewritten.</summary>
-public sealed class CorruptTablesTests
+internal sealed class CorruptTablesTests
 {
     private static readonly PartitionId[] Ids = [new(1), new(2), new(3)];
 

@@ -8,7 +8,7 @@ using Shouldly;
 namespace KvStore.Tests.Storage.Compaction;
 
 /// <summary>A generation that dies while it is being written to a table leaves nothing behind either.</summary>
-public sealed class DeadDataTests
+internal sealed class DeadDataTests
 {
     [Test]
     public void Data_that_was_being_flushed_when_a_snapshot_was_installed_is_reclaimed([Range(1, 8)] int seed)

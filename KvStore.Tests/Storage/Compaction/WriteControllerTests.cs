@@ -8,7 +8,7 @@ namespace KvStore.Tests.Storage.Compaction;
 
 /// <summary>A writer that could write ten times as fast as the disk, before a model of flush and compaction.</summary>
 [FixtureLifeCycle(LifeCycle.InstancePerTestCase)]
-public sealed class WriteControllerTests
+internal sealed class WriteControllerTests
 {
     private const long NsPerSecond = 1_000_000_000;
     private const long WriteBytes = 16 << 10;

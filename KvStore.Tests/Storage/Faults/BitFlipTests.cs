@@ -17,7 +17,7 @@ namespace KvStore.Tests.Storage.Faults;
 /// One bit of every byte of every kind of file is flipped: it is detected with the file's name and an offset in it, or it lies where nothing
 /// is read from. Nothing else is ever read than what was written, and never nothing.
 /// </summary>
-public sealed class BitFlipTests
+internal sealed class BitFlipTests
 {
     private const int Page = 4096;
 

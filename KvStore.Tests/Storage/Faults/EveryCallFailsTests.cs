@@ -7,7 +7,7 @@ namespace KvStore.Tests.Storage.Faults;
 /// Every place in the product that calls the disk is reached and made to fail, with EIO and with ENOSPC, the first time it is reached, the last,
 /// and in between. The failure is reported or is one of the harmless ones; then the power goes off, and everything that was reported durable is there.
 /// </summary>
-public sealed class EveryCallFailsTests
+internal sealed class EveryCallFailsTests
 {
     private const int Eio = 5;
     private const int NoSpace = 28;

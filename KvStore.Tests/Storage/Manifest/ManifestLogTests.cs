@@ -9,7 +9,7 @@ using Shouldly;
 namespace KvStore.Tests.Storage.Manifest;
 
 /// <summary>Synced manifest edits are read back, unsynced ones may be truncated, and corruption is reported.</summary>
-public sealed class ManifestLogTests
+internal sealed class ManifestLogTests
 {
     private const string Directory = "/m";
     private const string LogPath = "/m/MANIFEST-000001";

@@ -8,7 +8,7 @@ using Shouldly;
 namespace KvStore.Tests.Storage.MemTable;
 
 /// <summary>The memtable finds keys by their hash, and sorts them only when a scan needs the order.</summary>
-public sealed unsafe class PartitionMemTableTests
+internal sealed unsafe class PartitionMemTableTests
 {
     private readonly ChunkPool _pool = new(1 << 20, poison: true);
 

@@ -6,7 +6,7 @@ using Shouldly;
 namespace KvStore.Tests.Storage.Table;
 
 /// <summary>The block cache's budget, eviction and counting.</summary>
-public sealed unsafe class BlockCacheTests
+internal sealed unsafe class BlockCacheTests
 {
     private const int BlockBytes = 4000;
 

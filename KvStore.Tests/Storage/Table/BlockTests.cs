@@ -6,7 +6,7 @@ using Shouldly;
 namespace KvStore.Tests.Storage.Table;
 
 /// <summary>Blocks of prefix-compressed entries, beside a sorted list.</summary>
-public sealed class BlockTests
+internal sealed class BlockTests
 {
     [Test]
     public void Every_key_is_found_and_no_other([Range(1, 60)] int seed)

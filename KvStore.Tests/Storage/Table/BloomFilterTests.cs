@@ -5,7 +5,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Storage.Table;
 
-public sealed class BloomFilterTests
+internal sealed class BloomFilterTests
 {
     [TestCase(1)]
     [TestCase(50)]

@@ -8,7 +8,7 @@ using Shouldly;
 namespace KvStore.Tests.Storage.Table;
 
 /// <summary>The format is a contract: the example in docs/reference/storage-format.md is what the code writes, and what it reads.</summary>
-public sealed class TableFormatTests
+internal sealed class TableFormatTests
 {
     private const string Path = "/t/000007.sst";
     private static readonly RecordInfo Info = new(

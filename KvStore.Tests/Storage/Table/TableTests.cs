@@ -10,7 +10,7 @@ using Shouldly;
 namespace KvStore.Tests.Storage.Table;
 
 /// <summary>Writes table files, reads them back, and corrupts them.</summary>
-public sealed class TableTests
+internal sealed class TableTests
 {
     private const string Directory = "/t";
 

@@ -8,7 +8,7 @@ namespace KvStore.Tests.Storage.Wal;
 
 /// <summary>Two lanes share the files of the supply: what the writer has taken is not touched any more.</summary>
 [TestFixture]
-public sealed class SegmentSupplyTests
+internal sealed class SegmentSupplyTests
 {
     private const int SegmentBytes = 16 << 10;
     private const string Directory = "/data/wal";

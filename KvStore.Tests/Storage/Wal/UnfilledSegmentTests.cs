@@ -6,7 +6,7 @@ using Shouldly;
 namespace KvStore.Tests.Storage.Wal;
 
 /// <summary>Each sync in a segment that is only allocated commits the journal, so small batches leave it.</summary>
-public sealed class UnfilledSegmentTests
+internal sealed class UnfilledSegmentTests
 {
     private const int SegmentBytes = 1 << 20;
 

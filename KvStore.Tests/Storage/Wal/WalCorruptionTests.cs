@@ -7,7 +7,7 @@ namespace KvStore.Tests.Storage.Wal;
 
 /// <summary>Bit flips: a torn tail is cut, corruption of anything that was known to be durable is reported and nothing is touched.</summary>
 [TestFixture]
-public sealed class WalCorruptionTests
+internal sealed class WalCorruptionTests
 {
     private const int Page = WalFormat.PageBytes;
 

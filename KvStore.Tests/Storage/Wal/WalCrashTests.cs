@@ -7,7 +7,7 @@ namespace KvStore.Tests.Storage.Wal;
 /// Random histories of submissions, syncs, power cuts and kills, recovery included; what was reported durable must come back, and nothing else.
 /// </summary>
 [TestFixture]
-public sealed class WalCrashTests
+internal sealed class WalCrashTests
 {
     /// <summary>Together the stories must meet what they are for.</summary>
     [TestCaseSource(typeof(StorageSeeds), nameof(StorageSeeds.Counts))]

@@ -7,7 +7,7 @@ namespace KvStore.Tests.Storage.Wal;
 
 /// <summary>A disk that is full.</summary>
 [TestFixture]
-public sealed class WalFaultTests
+internal sealed class WalFaultTests
 {
     /// <summary>
     /// The crash came while a spare that had been taken had no name of its own yet: on a full disk there is no other file for the first segment.

@@ -9,7 +9,7 @@ namespace KvStore.Tests.Storage.Wal;
 
 /// <summary>The format is a contract: the example in docs/reference/storage-format.md is what the code writes, and what it reads.</summary>
 [TestFixture]
-public sealed class WalFormatTests
+internal sealed class WalFormatTests
 {
     private static readonly WalIdentity Identity =
         new(UInt128.Parse("000102030405060708090a0b0c0d0e0f", System.Globalization.NumberStyles.HexNumber), new NodeId(7), 0x1122334455667788);

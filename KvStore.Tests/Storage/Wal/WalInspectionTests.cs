@@ -11,7 +11,7 @@ using Shouldly;
 namespace KvStore.Tests.Storage.Wal;
 
 /// <summary>Inspects a WAL without opening it.</summary>
-public sealed class WalInspectionTests
+internal sealed class WalInspectionTests
 {
     [Test]
     public void A_log_is_described_as_recovery_would_find_it()

@@ -11,7 +11,7 @@ namespace KvStore.Tests.Storage.Wal;
 
 [TestFixture]
 [NonParallelizable]
-public sealed class WriteAheadLogTests
+internal sealed class WriteAheadLogTests
 {
     private static readonly PartitionId P1 = new(1);
 

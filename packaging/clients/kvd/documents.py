@@ -33,8 +33,6 @@ def _answer(request: _Request, reply: _Reply) -> _Reply | KvdError:
                 return reply
             # The advice for other failures is about retries, which the client has made already.
             advice = f": {failure['advice']}" if reply.status in (400, 401, 403, 413) and failure.get("advice") else ""
-            # A node of 0.4.0 advises an option that this client lacks.
-            advice = re.sub(r", or [^,]*per_partition=true", "", advice)
             return KvdError(failure["error"], failure["message"] + advice, reply.status, failure["outcome"])
     # A proxy may replace any answer, so the status does not tell whether it has passed the request on.
     raise KvdError("http_error", f"status {reply.status}{_FOREIGN}", reply.status, "unknown")

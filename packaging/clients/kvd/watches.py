@@ -76,7 +76,6 @@ class _Watch:
         """`first` is the first page of a listing."""
         self._etag = None
         records, page = Records((record.key, record) for record in map(_record_of, first.documents)), first
-        # A node of 0.4.0 does not send the header.
         records.stale = self._may_be_stale and (first.headers.get("kvd-achieved") != "local" or _has_stale(records))
         if "kvd-cursor" not in first.headers:
             self._etag = None if records.stale else first.headers["etag"]

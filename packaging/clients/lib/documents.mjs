@@ -45,9 +45,7 @@ export function answerOf(route, request, response) {
     if (route === "GET keys/" && status === 404 && failure.error === "not_found") return reply;
     // The advice for other failures is about retries, which the client has made already.
     const advice = [400, 401, 403, 413].includes(status) && failure.advice ? `: ${failure.advice}` : "";
-    // A node of 0.4.0 advises an option that this client lacks.
-    const message = failure.message + advice.replace(/, or [^,]*per_partition=true/, "");
-    throw new KvdError(failure.error, message, status, failure.outcome);
+    throw new KvdError(failure.error, failure.message + advice, status, failure.outcome);
   }
   // A proxy may replace any answer, so the status does not tell whether it has passed the request on.
   throw new KvdError("http_error", `status ${status}, ${FOREIGN}`, status, "unknown");

@@ -93,7 +93,6 @@ export class Watch {
   async #copyFrom(first) {
     const mayBeStale = this.#query.read === "local";
     let all = first.documents.map(recordOf);
-    // A node of 0.4.0 does not send the header.
     let isStale = mayBeStale && (first.headers["kvd-achieved"] !== "local" || all.some(record => record.stale));
     this.#etag = isStale || first.headers["kvd-cursor"] ? undefined : first.headers.etag;
     if (first.headers["kvd-cursor"] && !isStale) {

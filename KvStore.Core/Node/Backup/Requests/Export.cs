@@ -4,8 +4,8 @@ using KvStore.Core.Node.Replicas.Writes;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
+using KvStore.Protocol.Messages;
 using KvStore.Protocol.Services;
-using KvStore.Protocol.Snapshots;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.Backup.Requests;

@@ -9,7 +9,7 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Core.Node.Cluster.FailureDetection;
 
 /// <summary>A node's claim that it leads a partition in a term, with the end of its log. Term 0 withdraws the claim.</summary>
-public readonly record struct LeaderClaim(PartitionId Partition, Term Term, LogIndex LastIndex, LogIndex Commit)
+internal readonly record struct LeaderClaim(PartitionId Partition, Term Term, LogIndex LastIndex, LogIndex Commit)
 {
     public bool IsWithdrawn => Term.Value == 0;
 
@@ -31,12 +31,12 @@ public readonly record struct LeaderClaim(PartitionId Partition, Term Term, LogI
 }
 
 /// <summary>A partition that the receiver claims to lead, but in which the sender does not follow it. The term is the sender's.</summary>
-public readonly record struct ClaimException(PartitionId Partition, Term Term);
+internal readonly record struct ClaimException(PartitionId Partition, Term Term);
 
 /// <summary>
 /// A replica of the sender that is halted or cannot serve a Raft snapshot, and its applied index. A leader that has applied as much repairs it.
 /// </summary>
-public readonly record struct HaltedReplica(PartitionId Partition, LogIndex Applied)
+internal readonly record struct HaltedReplica(PartitionId Partition, LogIndex Applied)
 {
     /// <summary>No leader can have applied this much, so none repairs the replica. It needs a newer release, not a Raft snapshot.</summary>
     private static readonly LogIndex s_notToBeRepaired = new(ulong.MaxValue);
@@ -62,7 +62,7 @@ public readonly record struct HaltedReplica(PartitionId Partition, LogIndex Appl
 /// u32 n changes (u16 partition, u64 term, u64 last index, u64 commit), u32 m exceptions (u16 partition, u64 term),
 /// u32 k halted replicas of the sender (u16 partition, u64 applied index). Only now and then: u32 h holds (u16 partition, u64 index).
 /// </remarks>
-public sealed class Heartbeat
+internal sealed class Heartbeat
 {
     private const int FixedSize = (11 * 8) + (4 * 4);
     private const int ClaimSize = 26;

@@ -1,3 +1,4 @@
+using KvStore.Core.Health;
 using KvStore.Core.Node.Cluster.FailureDetection;
 using KvStore.Core.Node.Cluster.Leadership;
 using KvStore.Core.Node.Cluster.OldCopies;
@@ -10,7 +11,6 @@ using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 using KvStore.Core.Ring;
 using KvStore.Core.Storage.Wal;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Core.Node.Cluster.Health;
@@ -214,7 +214,7 @@ internal sealed class HealthReporter(
                 ? 0
                 : (ulong)Math.Max(0, context.Clock.BootTimeNs - (peer.LastContactNs > 0 ? peer.LastContactNs : peer.DownSinceNs)) / 1_000_000),
         TombstoneMs = (ulong)context.Options.TombstoneMs,
-        TimeoutMs = context.DeadNodeTimeoutMs is > 0 and var timeout ? (ulong)timeout : ulong.MaxValue,
+        TimeoutMs = context.Options.DeadNodeTimeoutMs is > 0 and var timeout ? (ulong)timeout : ulong.MaxValue,
     };
 
     /// <summary>

@@ -8,7 +8,7 @@ namespace KvStore.Core.Node.Cluster.Leadership;
 /// What this node leads. Each claim has the sequence number of its last change, so that a peer gets only the changes since the list that it
 /// confirmed.
 /// </summary>
-public sealed class OwnClaims(int partitionCount)
+internal sealed class OwnClaims(int partitionCount)
 {
     private readonly LeaderClaim[] _claims = new LeaderClaim[partitionCount];
     private readonly ulong[] _changedAt = new ulong[partitionCount];
@@ -54,7 +54,7 @@ public sealed class OwnClaims(int partitionCount)
 }
 
 /// <summary>The partitions that one peer claims to lead, as far as this node has received them.</summary>
-public sealed class PeerClaims(int partitionCount)
+internal sealed class PeerClaims(int partitionCount)
 {
     private readonly LeaderClaim[] _claims = new LeaderClaim[partitionCount];
     private ulong _digest;

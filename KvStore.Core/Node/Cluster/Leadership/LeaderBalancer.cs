@@ -171,11 +171,7 @@ internal sealed class LeaderBalancer(
     {
         if (third is not { Alive: false } || now - third.DownSinceNs <= LinkDownNs) return false;
         var (other, own) = (FitnessOf(peer), localHealth.Fitness);
-
-        // A slower node of an earlier release would transfer leadership back at once.
-        var keepsLeadership = peer.Report?.FeatureLevel >= FeatureLevel.SlowerLeaders;
-        return peer.SeesAlive(third.Id)
-            && (other.MayReplace(own) || (keepsLeadership && other.WithDiskOf(own).MayReplace(own)));
+        return peer.SeesAlive(third.Id) && (other.MayReplace(own) || other.WithDiskOf(own).MayReplace(own));
     }
 
     /// <summary>

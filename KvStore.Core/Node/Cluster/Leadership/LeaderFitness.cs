@@ -6,7 +6,7 @@ namespace KvStore.Core.Node.Cluster.Leadership;
 /// <param name="Condition">What is wrong with the node, as far as it knows.</param>
 /// <param name="RoundTripNs">The round trip to the nearest peer, which is the least time to reach a majority. 0 = not measured.</param>
 /// <param name="SyncNs">How long a sync of its log takes. 0 = there was none lately.</param>
-public readonly record struct LeaderFitness(NodeCondition Condition, long RoundTripNs, long SyncNs)
+internal readonly record struct LeaderFitness(NodeCondition Condition, long RoundTripNs, long SyncNs)
 {
     /// <summary>Differences up to this size are normal on busy hosts.</summary>
     private const long NoiseNs = 50_000_000;

@@ -37,7 +37,7 @@ internal sealed class RebuildController(NodeContext context, Heartbeats heartbea
             .Select(peer => peer.Id).ToList();
         var topology = context.Topology;
         _away = _downtimes.Update(
-            down, DeadNodePolicy.IsOutage(topology, down), context.DeadNodeTimeoutMs / LongOutageDivisor,
+            down, DeadNodePolicy.IsOutage(topology, down), context.Options.DeadNodeTimeoutMs / LongOutageDivisor,
             context.NowNs / 1_000_000);
         foreach (var (name, refusal) in _refused)
         {
@@ -53,7 +53,7 @@ internal sealed class RebuildController(NodeContext context, Heartbeats heartbea
     /// <summary>Returns the next change, or null.</summary>
     public ChangeRequest? Next(Topology topology, ClusterView view)
     {
-        var timeoutMs = (ulong)context.DeadNodeTimeoutMs;
+        var timeoutMs = (ulong)context.Options.DeadNodeTimeoutMs;
         view = view with { HealthyMs = topology.Members.ToDictionary(member => member.Id, HealthyMsOf) };
         health.RebuildNotes =
         [

@@ -57,6 +57,7 @@ internal sealed class RoutedEtcdCall(Coordinator coordinator, in RequestContext 
 
     /// <summary>The etcd revision of the state that the function has read.</summary>
     private long _revision;
+    private bool _isHistoryConverted;
 
     public override RequestKind Kind => call.RequestCase switch
     {
@@ -151,9 +152,9 @@ internal sealed class RoutedEtcdCall(Coordinator coordinator, in RequestContext 
         {
             OperationFailure.LeaseGone => EtcdException.LeaseNotFound,
             OperationFailure.LeaseExists => EtcdException.Of(GrpcCode.FailedPrecondition, "lease already exists"),
-            OperationFailure.LeaseFull => Coordinator.ThisNode.Topology.Level.Number < FeatureLevel.Retention
-                ? EtcdException.NeedsUpgrade($"a lease with more than {Limits.LeaseKeys} keys, or with {Limits.LeaseKeyBytes >> 10} KiB of them,")
-                : new EtcdException(GrpcCode.ResourceExhausted, "kvd: the lease has no room for more keys: grant another lease"),
+            OperationFailure.LeaseFull when !_isHistoryConverted => EtcdException.AwaitsConversion,
+            OperationFailure.LeaseFull => new EtcdException(
+                GrpcCode.ResourceExhausted, "kvd: the lease has no room for more keys: grant another lease"),
             _ => throw new InvalidOperationException($"the batch of an etcd call cannot fail with {end.Failure}"),
         });
     }
@@ -187,7 +188,7 @@ internal sealed class RoutedEtcdCall(Coordinator coordinator, in RequestContext 
         {
             Counts = Coordinator.RangeCounts,
             TokenNamed = call.Prefixes.Count == 0 ? null : TokenNamed,
-            FirstRevision = topology.Level.Number < FeatureLevel.Retention ? null : topology.Restore.FirstEtcdRevision,
+            FirstRevision = topology.Restore.FirstEtcdRevision,
         };
         if (!check.MayWrite || call.LeaseGrant is not null || call.LeaseKeepAlive is not null)
         {
@@ -302,7 +303,7 @@ internal sealed class RoutedEtcdCall(Coordinator coordinator, in RequestContext 
         if (mayWait && !CachedAttempt.IsRunning) AskForBlocks();
         using var view = Coordinator.Reads.PinBoth(Partition);
         var history = new EtcdHistoryView(view, mayWait);
-        _revision = history.Revision;
+        (_revision, _isHistoryConverted) = (history.Revision, history.IsAtLevel3);
         isBehind = _isTryingReplica && !Coordinator.EtcdShown.IsReachedBy(history) && !history.NeedsWorker;
         if (isBehind) return null;
         try
@@ -369,7 +370,7 @@ internal sealed class RoutedEtcdCall(Coordinator coordinator, in RequestContext 
             MemberId = call.MemberId,
             Revision = Math.Max(revision, EtcdHistoryRow.FirstRevision),
             RaftTerm = term,
-        }), result.Rest, Coordinator.ThisNode.Topology.Level.Number >= FeatureLevel.Retention ? index : 0);
+        }), result.Rest, index);
         Send(reply, KvError.None, result.Writes.Length > 0 ? Outcome.Applied : Outcome.None);
     }
 

@@ -3,7 +3,6 @@ using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Retention;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Primitives;
-using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.Etcd.Retention;
@@ -51,7 +50,6 @@ internal sealed class EtcdHistoryRetention(NodeContext context, HistoryLimit lim
         var limit = Math.Min(context.Options.HistoryBytes, limits.OfDisks(_bytes));
         led.Status.Usage.HistoryBytes = _bytes;
         led.Status.Usage.ReducedHistoryBytes = limit < context.Options.HistoryBytes && _bytes > limit / 2 ? limit : 0;
-        if (context.Topology.Level.Number < FeatureLevel.Retention) return;
 
         var restored = context.Topology.Restore.FirstEtcdRevision;
         if (!history.IsAtLevel3 || history.Revision < restored) Propose(restored, deleted: null, []);

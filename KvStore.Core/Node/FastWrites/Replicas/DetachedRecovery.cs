@@ -1,3 +1,4 @@
+using KvStore.Core.Node.FastWrites.StateMachine;
 using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage.Wal;
@@ -5,7 +6,8 @@ using KvStore.Core.Storage.Wal;
 namespace KvStore.Core.Node.FastWrites.Replicas;
 
 /// <summary>
-/// Recovers the lists of detached writes from the WAL. Some of their writes may be merged already: the <see cref="KvStore.Core.Node.StateMachine.MergeMark"/>
+/// Recovers the lists of detached writes from the WAL. Some of their writes may be merged already: the
+/// <see cref="MergeMark"/>
 /// says which.
 /// </summary>
 internal sealed class DetachedRecovery

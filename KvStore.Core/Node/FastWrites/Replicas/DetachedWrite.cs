@@ -8,7 +8,7 @@ namespace KvStore.Core.Node.FastWrites.Replicas;
 
 /// <summary>A fast write that this node has acknowledged, and that is not in the partition's Raft log. Its operations are in the WAL.</summary>
 /// <param name="time">Identifies the write, together with the node.</param>
-/// <param name="seen">See <see cref="KvStore.Core.Node.StateMachine.MergeHead.Seen"/>.</param>
+/// <param name="seen">See <see cref="KvStore.Core.Node.FastWrites.StateMachine.MergeHead.Seen"/>.</param>
 /// <param name="bytes">The size of its operations.</param>
 internal sealed class DetachedWrite(ulong time, LogIndex seen, int bytes)
 {

@@ -1,4 +1,4 @@
-using KvStore.Core.Node.StateMachine;
+using KvStore.Core.Node.FastWrites.StateMachine;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 

@@ -1,5 +1,5 @@
 using System.Buffers.Binary;
-using KvStore.Core.Node.StateMachine;
+using KvStore.Core.Node.FastWrites.StateMachine;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 

@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Text;
 using KvStore.Core.Io;
+using KvStore.Core.Node.FastWrites.StateMachine;
 using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Replicas.Replication;
 using KvStore.Core.Node.Runtime;

@@ -1,3 +1,4 @@
+using KvStore.Core.Node.FastWrites.StateMachine;
 using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Replicas.Writes;
 using KvStore.Core.Node.StateMachine;

@@ -1,12 +1,11 @@
 using KvStore.Core.Io;
-using KvStore.Core.Node.FastWrites.Replicas;
 using KvStore.Core.Node.Replicas.Log;
 using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage.Wal;
 
-namespace KvStore.Core.Node.Replicas.Detached;
+namespace KvStore.Core.Node.FastWrites.Replicas;
 
 /// <summary>
 /// The fast writes that only the WAL of a previous member may have: its node was removed from the cluster, or has rejoined with an empty store. The caller
@@ -16,7 +15,7 @@ namespace KvStore.Core.Node.Replicas.Detached;
 /// Every fast write that the WAL does not show as committed counts as one of them. So some were committed after all. Merging those changes nothing, but the
 /// conflict journal may name one that was overwritten since.
 /// </remarks>
-public sealed class OldWalWrites
+internal sealed class OldWalWrites
 {
     /// <summary>A read error may be transient, and the WAL is deleted after the handoff. So data counts as lost only after this many failed reads.</summary>
     private const int ReadAttempts = 3;

@@ -1,13 +1,13 @@
-using KvStore.Core.Node.FastWrites.StateMachine;
+using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
 using KvStore.Protocol.Messages;
 
-namespace KvStore.Core.Node.StateMachine;
+namespace KvStore.Core.Node.FastWrites.StateMachine;
 
 /// <summary>The outcome of merging a detached write.</summary>
-public enum MergeResult : byte
+internal enum MergeResult : byte
 {
     /// <summary>The entry was not a merge.</summary>
     None,

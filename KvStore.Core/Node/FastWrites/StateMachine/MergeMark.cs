@@ -3,12 +3,12 @@ using KvStore.Core.Io;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
 
-namespace KvStore.Core.Node.StateMachine;
+namespace KvStore.Core.Node.FastWrites.StateMachine;
 
 /// <summary>
 /// The high-water mark of a node's merged writes, kept as a system record of the partition. A detached write at or below the mark is a duplicate.
 /// </summary>
-public static class MergeMark
+internal static class MergeMark
 {
     public static byte[] KeyOf(NodeId node) => [(byte)'m', (byte)(node.Value >> 8), (byte)node.Value];
 

@@ -33,10 +33,9 @@ internal readonly record struct KeyHistoryNote(Author Author, bool IsPurge = fal
     /// <summary>Returns the note of a write that this node accepts now.</summary>
     public static KeyHistoryNote At(NodeContext node, Author? author) => new(author ?? Author.Unknown)
     {
-        Recounts = node.Topology.Level.Number >= FeatureLevel.ExactStamps && author?.Stamp?.Keys > 1,
-        ClockMs = node.Topology.Level.Number < FeatureLevel.HistoryClocks ? 0 : Math.Max(1, node.Clock.WallMs),
-        IsUnconfirmed = node.Topology.Level.Number >= FeatureLevel.HistoryClocks
-            && !(node.Clock.IsAgreed && node.Clock.IsKnown),
+        Recounts = author?.Stamp?.Keys > 1,
+        ClockMs = Math.Max(1, node.Clock.WallMs),
+        IsUnconfirmed = !(node.Clock.IsAgreed && node.Clock.IsKnown),
         LargeMiB = node.Topology.Level.Number < FeatureLevel.LargeValues ? (byte)0
             : (byte)(Math.Min(LargeValue.MaxBytes, HistorySpace.LimitOn(node)) >> 20),
     };

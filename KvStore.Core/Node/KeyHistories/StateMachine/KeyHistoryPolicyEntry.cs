@@ -11,11 +11,10 @@ namespace KvStore.Core.Node.KeyHistories.StateMachine;
 /// <summary>An entry that gives a partition the <see cref="HistoryPolicies"/> of a topology, unless it has those of a later one.</summary>
 internal sealed class KeyHistoryPolicyEntry : EntryHandler
 {
-    /// <summary>Returns the policies of a topology, as the partitions log them at its feature level.</summary>
+    /// <summary>Returns the policies of a topology, as the partitions log them.</summary>
     public static HistoryPolicies WantedBy(Topology topology)
     {
-        var lineage = topology.Level.Number >= FeatureLevel.HistoryLineage ? PolicyLineage.None : null;
-        var all = Array.ConvertAll(topology.Histories.All, policy => policy with { Lineage = lineage });
+        var all = Array.ConvertAll(topology.Histories.All, policy => policy with { Lineage = PolicyLineage.None });
         return new HistoryPolicies(all) { Version = topology.Version };
     }
 

@@ -1,12 +1,11 @@
 using KvStore.Core.Node.Transport;
-using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.Leases.StateMachine;
 
 /// <summary>
 /// The sender of a write that uses a lease. The entry has its rights, so that all replicas judge it alike, whatever
-/// tokens they know. It follows the operations, before any note, at <see cref="FeatureLevel.LeaseRights"/>:
+/// tokens they know. It follows the operations, before any note:
 /// <code>u8 2, string token, u8 count, that many bytes16 prefix</code>
 /// </summary>
 /// <param name="Token">Empty for an operator.</param>

@@ -13,7 +13,7 @@ namespace KvStore.Core.Node.Replicas.Log;
 /// in chunks, which are freed with their last entry. So a log that keeps moving allocates nothing per entry. A large payload stays where it was
 /// written for the WAL.
 /// </remarks>
-public sealed unsafe class PayloadLog : IDisposable
+internal sealed unsafe class PayloadLog : IDisposable
 {
     private const int MinChunkBytes = 4 << 10;
     private const int MaxChunkBytes = 256 << 10;

@@ -4,7 +4,7 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Core.Node.Replicas.Reads;
 
 /// <summary>The result of a read's wait.</summary>
-public enum BarrierVerdict : byte
+internal enum BarrierVerdict : byte
 {
     /// <summary>
     /// This replica has everything that the read must see, so read its state now. For a quorum read, leadership was confirmed after the read arrived.
@@ -19,7 +19,7 @@ public enum BarrierVerdict : byte
 }
 
 /// <summary>Receives the end of a read's wait. Called once, on the shard's thread, so it must not block.</summary>
-public interface IBarrierCompletion
+internal interface IBarrierCompletion
 {
     /// <summary>Whether the client has stopped waiting. The read then ends as if its deadline had passed.</summary>
     bool IsPointless => false;
@@ -32,7 +32,7 @@ public interface IBarrierCompletion
 /// section 6.4), and so does a default read without a <see cref="ReadLease"/>. Any other read waits for entries that
 /// this replica does not have yet.
 /// </summary>
-public sealed class ReadBarrier
+internal sealed class ReadBarrier
 {
     public required PartitionId Partition { get; init; }
 

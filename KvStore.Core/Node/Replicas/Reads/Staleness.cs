@@ -9,7 +9,7 @@ namespace KvStore.Core.Node.Replicas.Reads;
 /// heartbeat would be wrong, because it may have waited in a socket. The commit index would be wrong, because a fast write is acknowledged before it
 /// is committed. Only one attestation is pending at a time. If each newer one replaced it, none would ever complete under steady writes.
 /// </remarks>
-public sealed class Staleness
+internal sealed class Staleness
 {
     private readonly Lock _gate = new();
     private long _baseNs;

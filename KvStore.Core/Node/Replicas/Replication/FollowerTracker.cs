@@ -7,7 +7,7 @@ namespace KvStore.Core.Node.Replicas.Replication;
 /// <summary>What a leader knows about another member of its group, while that has learners.</summary>
 /// <param name="HasAnswered">Whether it has stored an entry. Before that, its node may not have opened the replica.</param>
 /// <param name="HasCaughtUp">Whether it durably holds everything that the leader's log held a second ago, so it does not delay writes as a voter.</param>
-public readonly record struct MemberProgress(ReplicaId Replica, bool HasAnswered, bool HasCaughtUp);
+internal readonly record struct MemberProgress(ReplicaId Replica, bool HasAnswered, bool HasCaughtUp);
 
 /// <summary>Measures how far the other replicas of a group are behind the one here, if that one leads.</summary>
 internal sealed class FollowerTracker(NodeContext context, PartitionId id, RaftNode raft, ReplicaStatus status, ISnapshots snapshots)

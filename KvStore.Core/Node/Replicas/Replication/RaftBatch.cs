@@ -13,7 +13,7 @@ namespace KvStore.Core.Node.Replicas.Replication;
 /// u64 from replica, u64 to replica, u64 term, u64 index, u64 log term, u64 commit, u64 hint, u64 context, u32 entry count,
 /// then per entry u64 term, u32 size, payload.
 /// </remarks>
-public static class RaftBatch
+internal static class RaftBatch
 {
     public const int HeaderSize = 4 + 8 + (8 * 8) + 4;
     public const int EntryHeaderSize = 12;

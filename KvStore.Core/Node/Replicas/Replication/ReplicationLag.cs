@@ -10,7 +10,7 @@ namespace KvStore.Core.Node.Replicas.Replication;
 /// <param name="Behind">How many replicas have waited for that long.</param>
 /// <param name="Forgetful">How many replicas have lost entries that they had acknowledged.</param>
 /// <param name="StoredMs">When one of them last acknowledged something new (ms since boot). 0 = not yet.</param>
-public readonly record struct ReplicationLag(long Entries, long Bytes, double Seconds, int Behind = 0, int Forgetful = 0, long StoredMs = 0)
+internal readonly record struct ReplicationLag(long Entries, long Bytes, double Seconds, int Behind = 0, int Forgetful = 0, long StoredMs = 0)
 {
     /// <summary>A healthy disk stores an entry in less time than this.</summary>
     private const int StoringSeconds = 3;

@@ -12,7 +12,7 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Core.Node.Replicas.Writes;
 
 /// <summary>The result of a write, in the terms of the error contract.</summary>
-public enum WriteVerdict : byte
+internal enum WriteVerdict : byte
 {
     /// <summary>The write took effect, at the requested level.</summary>
     Applied,
@@ -82,7 +82,7 @@ public enum WriteVerdict : byte
 
 /// <summary>The result of a write, for its sender.</summary>
 /// <param name="FailedAt">The operation whose condition was not true.</param>
-public readonly record struct WriteEnd(WriteVerdict Verdict, Revision Revision, bool Existed, NodeList AckedBy, NodeId Leader, int FailedAt = 0)
+internal readonly record struct WriteEnd(WriteVerdict Verdict, Revision Revision, bool Existed, NodeList AckedBy, NodeId Leader, int FailedAt = 0)
 {
     /// <inheritdoc cref="PartitionStateMachine.Outcome.Failure"/>
     public OperationFailure Failure { get; init; }
@@ -105,7 +105,7 @@ public readonly record struct WriteEnd(WriteVerdict Verdict, Revision Revision, 
 /// Receives the result of a write. Called exactly once, on the shard's thread, so it must not block. From then on it owns the operation, and releases
 /// it.
 /// </summary>
-public interface IWriteCompletion
+internal interface IWriteCompletion
 {
     void Complete(PendingWrite write, in WriteEnd end);
 }
@@ -114,7 +114,7 @@ public interface IWriteCompletion
 /// One write on its way through a shard: the log entry, and its completion. The leader fills in the header of the entry. The coordinator owns the write
 /// until it is posted to a shard, and the shard until it is completed.
 /// </summary>
-public sealed class PendingWrite
+internal sealed class PendingWrite
 {
     /// <summary>Larger arrays do not come from the pool, because the pool's arrays may be twice as large as necessary, and stay in memory.</summary>
     private const int MaxRentedBytes = 1 << 20;

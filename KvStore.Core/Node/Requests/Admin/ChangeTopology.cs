@@ -9,7 +9,7 @@ namespace KvStore.Core.Node.Requests.Admin;
 /// Asks for a change of the topology, or for its plan. Answered by a <see cref="ChangeReply"/>. A retry after a lost reply is safe: it finds the change that
 /// the first attempt began.
 /// </summary>
-public readonly ref struct ChangeTopology(ChangeRequest change) : IRequest<ChangeTopology>
+internal readonly ref struct ChangeTopology(ChangeRequest change) : IRequest<ChangeTopology>
 {
     private readonly ChangeRequest _change = change;
 

@@ -11,7 +11,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.Requests.Admin;
 
 /// <summary>Removes a conflict from the journal of its partition. The answer says whether it was there.</summary>
-public readonly ref struct DeleteConflict(ConflictId id) : IRequest<DeleteConflict>
+internal readonly ref struct DeleteConflict(ConflictId id) : IRequest<DeleteConflict>
 {
     private readonly ConflictId _id = id;
 

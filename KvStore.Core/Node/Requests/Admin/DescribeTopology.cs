@@ -8,7 +8,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.Requests.Admin;
 
 /// <summary>Asks for the topology, with this node's view of liveness and leaders. Answered by a <see cref="TopologyReply"/>.</summary>
-public readonly ref struct DescribeTopology : IRequest<DescribeTopology>
+internal readonly ref struct DescribeTopology : IRequest<DescribeTopology>
 {
     public static FrameType Type => FrameType.Topology;
 

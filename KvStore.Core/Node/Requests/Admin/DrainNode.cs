@@ -5,7 +5,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.Requests.Admin;
 
 /// <summary>Asks this node to let others lead until it restarts, or to lead again. Answered by a <see cref="DrainReply"/>.</summary>
-public readonly ref struct DrainNode(DrainRequest request) : IRequest<DrainNode>
+internal readonly ref struct DrainNode(DrainRequest request) : IRequest<DrainNode>
 {
     private readonly bool _isUndo = request.IsUndo;
 

@@ -5,7 +5,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.Requests.Admin;
 
 /// <summary>Asks what keeps deleted records in the partitions that this node leads. Answered by a <see cref="FloorsReply"/>.</summary>
-public readonly ref struct ExplainGcHorizons : IRequest<ExplainGcHorizons>
+internal readonly ref struct ExplainGcHorizons : IRequest<ExplainGcHorizons>
 {
     public static FrameType Type => FrameType.Floors;
 

@@ -8,7 +8,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.Requests.Admin;
 
 /// <summary>Asks what the cluster knows of one key: every replica is asked for its own view. Answered by an <see cref="ExplainReply"/>.</summary>
-public readonly ref struct ExplainKey(ExplainRequest request) : IRequest<ExplainKey>
+internal readonly ref struct ExplainKey(ExplainRequest request) : IRequest<ExplainKey>
 {
     private readonly byte[] _key = request.Key.ToArray();
 

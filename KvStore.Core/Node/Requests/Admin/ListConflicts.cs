@@ -9,7 +9,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.Requests.Admin;
 
 /// <summary>Reads the conflict journal of a partition from a position on. Answered by a <see cref="ConflictsReply"/>.</summary>
-public readonly ref struct ListConflicts(ConflictId from) : IRequest<ListConflicts>
+internal readonly ref struct ListConflicts(ConflictId from) : IRequest<ListConflicts>
 {
     private readonly ConflictId _from = from;
 

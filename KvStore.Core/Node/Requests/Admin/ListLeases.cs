@@ -9,7 +9,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.Requests.Admin;
 
 /// <summary>Reads a page of the leases of a partition. Answered by a <see cref="LeasesReply"/>.</summary>
-public readonly ref struct ListLeases(LeasesRequest request) : IRequest<ListLeases>
+internal readonly ref struct ListLeases(LeasesRequest request) : IRequest<ListLeases>
 {
     private readonly LeasesRequest _request = request;
 

@@ -6,7 +6,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.Requests.Admin;
 
 /// <summary>Starts a scrub of the partitions that this node leads, or asks for its progress. Answered by a <see cref="RepairReply"/>.</summary>
-public readonly ref struct RepairPartitions(RepairRequest request) : IRequest<RepairPartitions>
+internal readonly ref struct RepairPartitions(RepairRequest request) : IRequest<RepairPartitions>
 {
     private const ulong MaxMs = int.MaxValue;
 

@@ -63,7 +63,7 @@ internal sealed class TopologyController(Coordinator coordinator, HealthReporter
     private ClockJump? UnlistedJump()
     {
         var node = coordinator.ThisNode;
-        if (node.Topology.Level.Number < FeatureLevel.ClockJumps || !node.Clock.IsAgreed) return null;
+        if (!node.Clock.IsAgreed) return null;
         for (; node.Clock.Unreported.TryPeek(out var seen); node.Clock.Unreported.TryDequeue(out _))
             if (IfNew(seen with { Witness = node.Self.Value }) is { } report && report != _reported) return report;
 

@@ -10,7 +10,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.Requests.Admin;
 
 /// <summary>Asks where the time of a request went: each node that took part is asked for its own times. Answered by a <see cref="TimesReply"/>.</summary>
-public readonly ref struct TraceRequest(TimesRequest request) : IRequest<TraceRequest>
+internal readonly ref struct TraceRequest(TimesRequest request) : IRequest<TraceRequest>
 {
     /// <summary>The trace does not wait for a paused node.</summary>
     private const long TimeoutNs = 500_000_000;

@@ -8,7 +8,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.Requests.Backup;
 
 /// <summary>Reads all records of a partition as of one moment, one part at a time. Answered by an <see cref="ExportReply"/>.</summary>
-public readonly ref struct ExportPartition(ExportRequest export) : IRequest<ExportPartition>
+internal readonly ref struct ExportPartition(ExportRequest export) : IRequest<ExportPartition>
 {
     private readonly ExportRequest _export = export;
 

@@ -46,9 +46,6 @@ internal sealed class GatheredPage : ScatterGather
     /// <summary>How often a listing was read and found too short, and where it has ended the last time.</summary>
     private (int Count, ReadOnlyMemory<byte> Cut) _short;
 
-    /// <summary>Whether a node has refused the listing, because it has just gone back to an older release.</summary>
-    private bool _hasOldNode;
-
     private GatheredPage(Coordinator coordinator, in RequestContext context, ScanRequest scan, ScanRange range)
         : base(coordinator, context)
     {
@@ -106,9 +103,7 @@ internal sealed class GatheredPage : ScatterGather
         Expect(shares.Count);
         using var rental = SpareBuffers.Rent(out var body);
         var position = 0;
-        var listing = ThisNode.Topology.Level.Trial >= FeatureLevel.Listings && !_hasOldNode ? _scan.Listing : null;
         (uint Records, uint Bytes) limit = _end is not null ? (1, Limits.ReplyBytes)
-            : listing is null && _scan.Listing is { ListsAll: false } ? (Limits.ScanRecords, _scan.LimitBytes)
             : _short.Count > 0 || IsSearch ? (_scan.LimitRecords, _scan.LimitBytes)
             : (ShareOf(_scan.LimitRecords, MinRecords, shares.Count), ShareOf(LikelyBytes, MinBytes, shares.Count));
         foreach (var (node, partitions) in shares)
@@ -117,13 +112,13 @@ internal sealed class GatheredPage : ScatterGather
             (_scan with
             {
                 Consistency = _consistency,
-                Prefix = listing is null ? default : _scan.Prefix,
+                Prefix = _scan.Listing is null ? default : _scan.Prefix,
                 Start = _range.Start,
                 End = _range.End,
                 Cursor = partitions.Bits,
                 LimitRecords = limit.Records,
                 LimitBytes = limit.Bytes,
-                Listing = listing,
+                Listing = _scan.Listing,
             }).Encode(body);
             Coordinator.Route(new RequestToNode(
                 Coordinator, ContextOf(position++), FrameType.Scan, body.Written, node, isReplaceable: _consistency.MayBeStale()));
@@ -152,9 +147,7 @@ internal sealed class GatheredPage : ScatterGather
 
     private void Finish(EncodedShare[] encoded)
     {
-        var isNewlyOld = _error?.Code == KvError.InvalidRequest && _scan.Listing is not null && !_hasOldNode;
-        _hasOldNode |= isNewlyOld;
-        var isTransient = isNewlyOld || IsTransient(_error);
+        var isTransient = IsTransient(_error);
 
         // A client that gets 'stopping' retries on another node.
         var error = isTransient && Coordinator.IsLeaving ? ErrorReply.Refusal(KvError.ShuttingDown, Failure.IsStopping, isWrite: false) : _error;

@@ -7,7 +7,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.Requests.Data;
 
 /// <summary>Reads one or several keys. Answered by a <see cref="GetReply"/>.</summary>
-public readonly ref struct GetKeys(GetRequestView view) : IRequest<GetKeys>
+internal readonly ref struct GetKeys(GetRequestView view) : IRequest<GetKeys>
 {
     private readonly GetRequestView _view = view;
 

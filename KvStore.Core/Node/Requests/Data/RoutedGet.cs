@@ -118,7 +118,6 @@ internal sealed class RoutedGet : RoutedRequest, IBarrierCompletion, IReplySink
     {
         var bytes = answer.Body.Length;
         if (bytes > NodeContext.MaxBytesNow && FreesCapacity && bytes > CapacityBytes) AwaitCapacity(bytes, () => Coordinator.Route(this));
-        else if (IsRefusedByOldNode(answer)) OnNotPrimary(leader: default);
         else base.OnAnswered(answer, error);
     }
 
@@ -126,7 +125,7 @@ internal sealed class RoutedGet : RoutedRequest, IBarrierCompletion, IReplySink
     public void Reply(ulong requestId, in Answer answer)
     {
         var error = answer.Type == FrameType.Error ? answer.Error.Code : KvError.None;
-        if (error == KvError.NotLeader || IsRefusedByOldNode(answer) || MayAskAnotherReplica(error)) Coordinator.Park(this);
+        if (error == KvError.NotLeader || MayAskAnotherReplica(error)) Coordinator.Park(this);
         else End(answer, error, Outcome.None);
     }
 
@@ -179,12 +178,6 @@ internal sealed class RoutedGet : RoutedRequest, IBarrierCompletion, IReplySink
     /// <summary>The chosen replica may have failed together with the leader. This node notices that within moments.</summary>
     private bool MayAskAnotherReplica(KvError error) =>
         error == KvError.Unavailable && !Coordinator.HasWaitedLong(_firstUnavailableNs ??= Coordinator.ThisNode.NowNs);
-
-    /// <summary>Up to release 0.2, a node that is not the primary refuses each key of a group, and not the request.</summary>
-    private bool IsRefusedByOldNode(in Answer answer) =>
-        _group is not null && Coordinator.ThisNode.Topology.Level.Number < FeatureLevel.Retention
-        && answer.TryRead(FrameType.GetReply, GetReply.Decode, out var results)
-        && Array.Exists(results, result => result.Error == KvError.NotLeader);
 
     /// <summary>Retries after a backoff that grows with the time that the request has waited.</summary>
     private void RetryLater()

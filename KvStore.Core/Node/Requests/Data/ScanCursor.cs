@@ -8,7 +8,7 @@ namespace KvStore.Core.Node.Requests.Data;
 /// <summary>
 /// Where the next page of a scan begins: a fingerprint of the options and the last key. It names no node and no partition, so it outlives both.
 /// </summary>
-public static class ScanCursor
+internal static class ScanCursor
 {
     private const int HeadSize = 8;
 

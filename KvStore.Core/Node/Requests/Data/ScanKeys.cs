@@ -10,7 +10,7 @@ namespace KvStore.Core.Node.Requests.Data;
 /// nodes. Answered by a <see cref="ScanReply"/>.
 /// </summary>
 /// <param name="scan">If the request comes from another node, its cursor names the partitions that this node is to read.</param>
-public readonly ref struct ScanKeys(ScanRequest scan) : IRequest<ScanKeys>
+internal readonly ref struct ScanKeys(ScanRequest scan) : IRequest<ScanKeys>
 {
     private readonly ScanRequest _scan = scan;
 

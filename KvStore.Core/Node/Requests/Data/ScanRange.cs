@@ -3,7 +3,7 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Core.Node.Requests.Data;
 
 /// <summary>The keys a page may hold: from <paramref name="Start"/>, up to but not including <paramref name="End"/> (empty = no end).</summary>
-public readonly record struct ScanRange(byte[] Start, byte[] End)
+internal readonly record struct ScanRange(byte[] Start, byte[] End)
 {
     public static ScanRange Of(ScanRequest scan, ReadOnlySpan<byte> resume)
     {

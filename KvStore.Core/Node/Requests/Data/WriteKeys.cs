@@ -6,7 +6,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.Requests.Data;
 
 /// <summary>Puts and deletes: one operation, an atomic batch, or a batch whose parts may end differently. Answered by a <see cref="WriteReply"/>.</summary>
-public readonly ref struct WriteKeys(WriteRequestView view) : IRequest<WriteKeys>
+internal readonly ref struct WriteKeys(WriteRequestView view) : IRequest<WriteKeys>
 {
     private readonly WriteRequestView _view = view;
 
@@ -42,10 +42,9 @@ public readonly ref struct WriteKeys(WriteRequestView view) : IRequest<WriteKeys
     private bool MustShed(in RequestContext context) =>
         context.IsExcess && _view.First.Kind is not (WriteKind.Renew or WriteKind.Revoke);
 
-    /// <summary>Checks what depends on the cluster: its feature level, the expiry of the idempotency id, and whether the batch can be atomic.</summary>
+    /// <summary>Checks what depends on the cluster: the idempotency id's expiry, and the batch's partitions.</summary>
     private RequestFault? CheckHere(Coordinator coordinator)
     {
-        if (_view.CheckLevel(coordinator.ThisNode.Topology.Level.Number) is { } fault) return fault;
         if (_view.RequestId.Length > 0 && EndsTooLate(IdempotencyId.EndOf(_view.RequestId), coordinator))
             return new RequestFault(KvError.InvalidRequest,
                 "the idempotency id expires more than a day from now: the cluster would have to remember it until then");

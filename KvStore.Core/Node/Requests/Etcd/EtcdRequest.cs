@@ -3,13 +3,12 @@ using KvStore.Core.Node.Etcd;
 using KvStore.Core.Node.Etcd.Messages;
 using KvStore.Core.Node.Etcd.Requests;
 using KvStore.Core.Node.Runtime;
-using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.Requests.Etcd;
 
 /// <summary>A call that an etcd listener has authorized. Every node runs it, with a listener or not, because any may be the primary.</summary>
-public readonly ref struct EtcdRequest : IRequest<EtcdRequest>
+internal readonly ref struct EtcdRequest : IRequest<EtcdRequest>
 {
     private readonly ReadOnlySpan<byte> _body;
 
@@ -22,18 +21,12 @@ public readonly ref struct EtcdRequest : IRequest<EtcdRequest>
 
     public static EtcdRequest Of(ReadOnlySpan<byte> body) => new(body);
 
-    /// <summary>An older release would not know the frames, and would apply entries without their history.</summary>
-    internal static RequestFault? CheckLevel(Coordinator coordinator) => coordinator.ThisNode.Topology.Level.Number >= FeatureLevel.Coordination ? null : new(
-        KvError.UnsupportedVersion,
-        $"the etcd listener and history need feature level {FeatureLevel.Coordination}: upgrade all nodes, and run 'sudo kvctl cluster finalize-upgrade'");
-
     void IRequest<EtcdRequest>.Run(Coordinator coordinator, in RequestContext context)
     {
         try
         {
             var call = EtcdCall.Parser.ParseFrom(_body);
-            if (CheckLevel(coordinator) is { } fault) coordinator.Refuse<EtcdRequest>(context, fault);
-            else new RoutedEtcdCall(coordinator, context, _body, call, EtcdValidation.Of(call)).Start();
+            new RoutedEtcdCall(coordinator, context, _body, call, EtcdValidation.Of(call)).Start();
         }
         catch (Exception invalid) when (invalid is InvalidProtocolBufferException or EtcdException)
         {

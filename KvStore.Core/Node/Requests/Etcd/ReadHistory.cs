@@ -12,7 +12,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.Requests.Etcd;
 
 /// <summary>Reads a page of the history, and may wait for its first revision. Answered by a <see cref="HistoryReply"/>.</summary>
-public readonly ref struct ReadHistory : IRequest<ReadHistory>
+internal readonly ref struct ReadHistory : IRequest<ReadHistory>
 {
     private readonly ReadOnlySpan<byte> _body;
 
@@ -27,10 +27,11 @@ public readonly ref struct ReadHistory : IRequest<ReadHistory>
     void IRequest<ReadHistory>.Run(Coordinator coordinator, in RequestContext context)
     {
         var request = HistoryRequest.Decode(_body);
-        var fault = request.IsAt && !(request.Keys.IsKey && EtcdKeys.Contains(request.Keys.Start.Span))
-            ? new RequestFault(KvError.InvalidRequest, "a read at a revision names one key, which begins with {etcd}")
-            : EtcdRequest.CheckLevel(coordinator);
-        if (fault is { } refusal) coordinator.Refuse<ReadHistory>(context, refusal);
+        if (request.IsAt && !(request.Keys.IsKey && EtcdKeys.Contains(request.Keys.Start.Span)))
+        {
+            const string fault = "a read at a revision names one key, which begins with {etcd}";
+            coordinator.Refuse<ReadHistory>(context, new RequestFault(KvError.InvalidRequest, fault));
+        }
         else coordinator.Route(new RoutedRead(coordinator, context, _body, request));
     }
 

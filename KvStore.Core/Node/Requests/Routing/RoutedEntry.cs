@@ -13,8 +13,7 @@ internal abstract class RoutedEntry(Coordinator coordinator, in RequestContext c
     : RoutedRequest(coordinator, context, type, body, partition), IWriteCompletion
 {
     /// <summary>Whether an entry that uses a lease names its caller.</summary>
-    protected bool HasLeaseRights =>
-        Coordinator.ThisNode.Topology is { IsSecured: true, Level.Number: >= FeatureLevel.LeaseRights };
+    protected bool HasLeaseRights => Coordinator.ThisNode.Topology.IsSecured;
 
     private string NodeName => Coordinator.ThisNode.Member.Name;
 

@@ -141,17 +141,12 @@ internal abstract class RoutedRequest
     /// <summary>Whether the primary needs the author: as the owner of a lease, or for a key history.</summary>
     protected virtual bool NeedsAuthor => false;
 
-    /// <summary>The author, or null if it is not needed, or if a member may not understand it.</summary>
-    protected Author? Author => !NeedsAuthor ? null : Coordinator.ThisNode.Topology.Level.Number switch
-    {
-        < FeatureLevel.Retention => null,
-        < FeatureLevel.ManualChanges when _author is { IsManual: true } => _author with { WriteOrigin = WriteOrigin.Program },
-        _ => _author,
-    };
+    /// <summary>The author, or null if it is not needed.</summary>
+    protected Author? Author => NeedsAuthor ? _author : null;
 
     /// <summary>The author by which an overloaded primary tells the writers of one host apart. Null if there is none.</summary>
     protected Author? FlowAuthor =>
-        _author is null or { Kind: AuthorKind.Anonymous } || !IsWrite || Coordinator.ThisNode.Topology.Level.Number < FeatureLevel.Retention ? null
+        _author is null or { Kind: AuthorKind.Anonymous } || !IsWrite ? null
         : _author.IsManual ? _author with { WriteOrigin = WriteOrigin.Program }
         : _author;
 

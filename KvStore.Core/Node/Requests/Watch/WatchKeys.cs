@@ -8,7 +8,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.Requests.Watch;
 
 /// <summary>The long poll of a watch, for the node that it names. Answered by a <see cref="ChangesReply"/>.</summary>
-public readonly ref struct WatchKeys(ChangesRequest request) : IRequest<WatchKeys>
+internal readonly ref struct WatchKeys(ChangesRequest request) : IRequest<WatchKeys>
 {
     /// <summary>A full link between two nodes drops a frame without notice. The watcher learns of that at the poll's deadline, so it must come soon.</summary>
     private const uint LongestForwardedWaitMs = 2_500;

@@ -1,7 +1,6 @@
 using KvStore.Core.Node.Requests;
 using KvStore.Core.Node.Requests.Routing;
 using KvStore.Core.Node.Runtime;
-using KvStore.Protocol.Messages;
 using KvStore.Protocol.Services;
 using KvStore.Protocol.Wire;
 
@@ -33,8 +32,7 @@ internal readonly ref struct ListServices(byte[] prefix) : IRequest<ListServices
         {
             if (Keep(answer) is null && answer.TryRead(FrameType.ServicesReply, ServicesReply.Decode, out var share))
                 return share.Shifted(NowMs);
-            var isOld = answer.Error.Code == KvError.InvalidRequest;
-            return new ServicesReply([], [(node, isOld ? ReportCoverage.Unsupported : ReportCoverage.Missing)]);
+            return new ServicesReply([], [(node, ReportCoverage.Missing)]);
         }
 
         protected override void End()

@@ -3,7 +3,6 @@ using KvStore.Core.Node.Requests;
 using KvStore.Core.Node.Requests.Routing;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Primitives;
-using KvStore.Protocol.Messages;
 using KvStore.Protocol.Services;
 using KvStore.Protocol.Wire;
 
@@ -32,7 +31,6 @@ internal sealed class ReportCatchUp(Coordinator coordinator) : IReplySink
     private void Ask()
     {
         var node = coordinator.ThisNode;
-        if (node.Topology.Level.Trial < FeatureLevel.ServiceReports) return;
         foreach (var peer in node.Topology.Members.Select(member => member.Id))
         {
             if (peer == node.Self || !coordinator.Heartbeats.IsAlive(peer) || !_asked.TryAdd(peer, true)) continue;

@@ -12,13 +12,9 @@ internal sealed class ReportExchange(NodeContext node)
 
     private readonly Lock _gate = new();
 
-    /// <summary>Null while an older node keeps the services from reporting, because that time must not count.</summary>
-    private ReportTable? _table;
+    private readonly ReportTable _table = new(node.NowNs / 1_000_000);
 
     public long NowMs => node.NowNs / 1_000_000;
-
-    private ReportTable? Table =>
-        _table = node.Topology.Level.Trial >= FeatureLevel.ServiceReports ? _table ?? new ReportTable(NowMs) : null;
 
     public void Register(NodeServices services)
     {
@@ -33,9 +29,14 @@ internal sealed class ReportExchange(NodeContext node)
         var received = ReceivedReport.Of(token, report, NowMs);
         lock (_gate)
         {
-            if (Table is not { } table)
-                return new RequestFault(KvError.UnsupportedVersion, "reports of services need release 0.6 on all nodes");
-            if (table.TryAdd(received, isFromService: true, received.ArrivedMs)) return null;
+            if (_table.TryAdd(received, isFromService: true, received.ArrivedMs)) return null;
+        }
+
+        if (!report.HasMarks)
+        {
+            const string old = "dropped the report of a service that runs under release 0.6: restart it";
+            node.Log.Warn(old);
+            return new RequestFault(KvError.UnsupportedVersion, old);
         }
 
         var owner = token is "" ? "clients without a token" : $"the token {token}";
@@ -48,7 +49,7 @@ internal sealed class ReportExchange(NodeContext node)
     public ServicesReply Read(byte[] prefix)
     {
         var self = node.Self.Value;
-        lock (_gate) return Table?.Read(self, prefix, NowMs) ?? new ServicesReply([], [(self, ReportCoverage.Starting)]);
+        lock (_gate) return _table.Read(self, prefix, NowMs);
     }
 
     /// <summary>Takes the reports that another node has sent.</summary>
@@ -57,22 +58,21 @@ internal sealed class ReportExchange(NodeContext node)
         var nowMs = NowMs;
         lock (_gate)
         {
-            foreach (var received in share.Reports) Table?.TryAdd(received.Shifted(nowMs), isFromService: false, nowMs);
+            foreach (var received in share.Reports) _table.TryAdd(received.Shifted(nowMs), isFromService: false, nowMs);
         }
     }
 
     private void Expire()
     {
         var tokens = node.Topology.Tokens ?? [];
-        lock (_gate) Table?.Expire(NowMs, name => name is not "" && !tokens.Any(token => token.Name == name));
+        lock (_gate) _table.Expire(NowMs, name => name is not "" && !tokens.Any(token => token.Name == name));
     }
 
     /// <summary>A lost frame is not repeated, because the services repeat their reports.</summary>
     private void Relay()
     {
-        List<ReceivedReport>? batch;
-        lock (_gate) batch = Table?.TakeBatch();
-        if (batch is not [_, ..]) return;
+        List<ReceivedReport> batch;
+        lock (_gate) batch = _table.TakeBatch();
         foreach (var reports in batch.Chunk(ReportsPerFrame))
         {
             using var rental = SpareBuffers.Rent(out var body);

@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using KvStore.Core.Rollouts;
 using KvStore.Protocol.Services;
 
 namespace KvStore.Core.Node.ServiceReports.Runtime;
@@ -36,7 +37,10 @@ internal sealed class ReportTable(long startedMs, int tokenBytes = 2 << 20)
 
         // The last eighth is for the reasons of known processes.
         var (growth, limit) = (BytesOf(received) - BytesOf(known), known is null ? tokenBytes / 8 * 7 : tokenBytes);
-        if (growth > 0 && _bytes + growth > (account.Bytes + growth > limit ? SharedBudgets : Budgets) * limit)
+        var budget = (account.Bytes + growth > limit ? SharedBudgets : Budgets) * limit;
+
+        // A report without marks cannot be judged. If it were ignored, a wait would succeed without its service.
+        if ((growth > 0 && _bytes + growth > budget) || !received.Report.HasMarks)
         {
             foreach (var (source, _) in received.Report.Sources) account.Dropped.Add(source.Prefix, nowMs);
             return false;

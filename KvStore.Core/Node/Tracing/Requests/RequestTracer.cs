@@ -3,8 +3,8 @@ using KvStore.Core.Node.Requests.Admin;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Tracing.Runtime;
 using KvStore.Core.Primitives;
+using KvStore.Core.Timelines;
 using KvStore.Protocol.Messages;
-using KvStore.Protocol.Tracing;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.Tracing.Requests;

@@ -1,7 +1,7 @@
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Primitives;
+using KvStore.Core.Timelines;
 using KvStore.Protocol.Messages;
-using KvStore.Protocol.Tracing;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.Tracing.Runtime;

@@ -6,13 +6,17 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.Watches.Replicas;
 
 /// <summary>The recent changes of one <see cref="Feed"/> in one partition. It is complete from an index on. The feed's lock guards it.</summary>
-/// <param name="id">Names this log in positions. No other log has it, so an index of another leader or history is never taken for its own.</param>
+/// <param name="id">
+/// The secret key of its tickets. No other log has it, so an index of another leader or history is never taken for
+/// its own.
+/// </param>
 /// <param name="from">The entry that was applied last when the log began.</param>
 internal sealed class FeedLog(Feed feed, Shard shard, ushort partition, ulong id, ulong from)
 {
     /// <summary>The memory of a change beside its size in a reply.</summary>
     private const int ChangeOverhead = 100;
 
+    private readonly ulong _began = from;
     private List<KeyChange>? _changes;
 
     /// <summary>The log has every change after this index.</summary>
@@ -27,7 +31,8 @@ internal sealed class FeedLog(Feed feed, Shard shard, ushort partition, ulong id
 
     public ushort Partition => partition;
 
-    public ulong Id => id;
+    /// <summary>The position of a listing that begins at an index.</summary>
+    public FeedPosition PositionAt(ulong index) => new(partition, FeedTicket.Seal(id, index), index);
 
     public long Bytes { get; private set; }
 
@@ -44,7 +49,8 @@ internal sealed class FeedLog(Feed feed, Shard shard, ushort partition, ulong id
     private ulong LastIndex { get; set; }
 
     /// <summary>Whether the log has all changes after a position.</summary>
-    public bool Continues(in FeedPosition position) => !IsClosed && position.Feed == id && position.Index >= _from;
+    public bool Continues(in FeedPosition position) =>
+        !IsClosed && position.Index >= _from && IsIssued(position);
 
     public void Add(in KeyChange change)
     {
@@ -93,6 +99,9 @@ internal sealed class FeedLog(Feed feed, Shard shard, ushort partition, ulong id
         TrimThrough(_aged);
         _aged = Published;
     }
+
+    private bool IsIssued(in FeedPosition position) =>
+        FeedTicket.Open(id, position.Feed) is var listedAt && listedAt >= _began && listedAt <= position.Index;
 
     private static ulong IndexOf(in KeyChange change) => change.Record.Revision.Index;
 

@@ -63,7 +63,7 @@ internal sealed class PollReader(Coordinator coordinator, Feed feed, ReplyBudget
     private PartitionChanges? ReadKey(FeedLog log, in FeedPosition asked)
     {
         using var view = coordinator.Reads.PinAny(new PartitionId(asked.Partition));
-        var position = new FeedPosition(asked.Partition, log.Id, view.ReadIndex.Value);
+        var position = log.PositionAt(view.ReadIndex.Value);
         if (feed.LogAfter(position) is null) return null;
         var (changes, timeMs) = (new List<KeyChange>(), TimeMs(view.LogTime));
         if (!skipsListings
@@ -78,7 +78,7 @@ internal sealed class PollReader(Coordinator coordinator, Feed feed, ReplyBudget
     {
         var start = isFirst ? feed.Prefix.Span : asked.NextKey;
         using var scan = coordinator.Reads.OpenScan(new PartitionId(asked.Partition), start, ScanRange.SuccessorOf(feed.Prefix.Span), showsOverlay: false);
-        var position = isFirst ? new FeedPosition(asked.Partition, log.Id, scan.ReadIndex.Value) : asked;
+        var position = isFirst ? log.PositionAt(scan.ReadIndex.Value) : asked;
         var changes = new List<KeyChange>();
         if (feed.Copy(log, position, scan.ReadIndex.Value, budget, changes, out var isBehind) is not { } index) return null;
         var timeMs = TimeMs(scan.LogTime);

@@ -1,5 +1,6 @@
+using KvStore.Core.SnapshotFiles;
 using KvStore.Daemon.Backup;
-using KvStore.Protocol.Snapshots;
+using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Backup.Copying;
 

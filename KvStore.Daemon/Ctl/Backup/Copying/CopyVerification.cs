@@ -1,6 +1,7 @@
+using KvStore.Core.SnapshotFiles;
 using KvStore.Daemon.Backup;
 using KvStore.Protocol.Client;
-using KvStore.Protocol.Snapshots;
+using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Backup.Copying;
 

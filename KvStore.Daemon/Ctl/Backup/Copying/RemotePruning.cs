@@ -1,7 +1,8 @@
+using KvStore.Core.SnapshotFiles;
 using KvStore.Daemon.Backup;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Protocol.Client;
-using KvStore.Protocol.Snapshots;
+using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Backup.Copying;
 

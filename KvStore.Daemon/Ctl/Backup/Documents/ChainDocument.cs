@@ -1,7 +1,7 @@
 using KvStore.Daemon.Backup;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Reporting;
-using KvStore.Protocol.Health;
+using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Backup.Documents;
 

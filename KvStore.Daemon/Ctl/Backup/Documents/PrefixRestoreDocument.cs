@@ -1,6 +1,6 @@
+using KvStore.Core.SnapshotFiles;
 using KvStore.Daemon.Ctl.Shared.Documents;
 using KvStore.Daemon.Reporting;
-using KvStore.Protocol.Snapshots;
 
 namespace KvStore.Daemon.Ctl.Backup.Documents;
 

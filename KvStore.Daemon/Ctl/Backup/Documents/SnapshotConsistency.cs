@@ -1,5 +1,5 @@
+using KvStore.Core.SnapshotFiles;
 using KvStore.Daemon.Reporting;
-using KvStore.Protocol.Snapshots;
 
 namespace KvStore.Daemon.Ctl.Backup.Documents;
 

@@ -1,9 +1,9 @@
+using KvStore.Core.SnapshotFiles;
 using KvStore.Daemon.Backup;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
-using KvStore.Protocol.Snapshots;
 
 namespace KvStore.Daemon.Ctl.Backup.Restoring;
 

@@ -1,4 +1,6 @@
 using System.IO.Hashing;
+using KvStore.Core.Health;
+using KvStore.Core.SnapshotFiles;
 using KvStore.Daemon.Backup;
 using KvStore.Daemon.Ctl.Backup.Documents;
 using KvStore.Daemon.Ctl.Backup.Saving;
@@ -7,9 +9,7 @@ using KvStore.Daemon.Ctl.Shared.Plans;
 using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
-using KvStore.Protocol.Snapshots;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Backup.Restoring;
@@ -50,7 +50,6 @@ internal sealed class ClusterRestore(KvClient client, RestorePoint snapshot, Ctl
     /// <summary>Tells the cluster that the restore begins or has ended, so that no running watch takes a part for the whole.</summary>
     public async Task MarkAsync(bool isRunning)
     {
-        if (client.KnownTopology!.Level.Number < FeatureLevel.Retention) return;
         var mark = new ChangeRequest.MarkRestore(isRunning);
         try
         {
@@ -169,7 +168,7 @@ internal sealed class ClusterRestore(KvClient client, RestorePoint snapshot, Ctl
         var names = new List<string>();
         foreach (var token in missing)
         {
-            var change = await TokenRestore.AdmissionOfAsync(token, client, context);
+            var change = new ChangeRequest.Admit(token);
             var isRevoked = token.Name == AccessToken.Anybody
                 ? known.HasRevokedAnybody
                 : await TokenRestore.IsRevokedAsync(change, client, context);

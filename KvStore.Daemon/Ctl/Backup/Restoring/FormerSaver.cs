@@ -1,8 +1,9 @@
+using KvStore.Core.Health;
+using KvStore.Core.SnapshotFiles;
 using KvStore.Daemon.Backup;
 using KvStore.Daemon.Ctl.Framework.Input;
 using KvStore.Daemon.Reporting;
-using KvStore.Protocol.Health;
-using KvStore.Protocol.Snapshots;
+using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Backup.Restoring;
 

@@ -1,9 +1,10 @@
+using KvStore.Core.Health;
 using KvStore.Daemon.Backup;
 using KvStore.Daemon.Ctl.Backup.Saving;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
-using KvStore.Protocol.Health;
+using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Backup.Restoring;
 

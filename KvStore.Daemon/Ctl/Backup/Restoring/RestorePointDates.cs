@@ -1,6 +1,6 @@
+using KvStore.Core.SnapshotFiles;
 using KvStore.Daemon.Backup;
 using KvStore.Daemon.Ctl.Backup.Saving;
-using KvStore.Protocol.Snapshots;
 
 namespace KvStore.Daemon.Ctl.Backup.Restoring;
 

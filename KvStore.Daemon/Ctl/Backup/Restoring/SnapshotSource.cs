@@ -7,7 +7,6 @@ using KvStore.Daemon.Ctl.Framework.Output;
 using KvStore.Daemon.Input;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
-using KvStore.Protocol.Snapshots;
 
 namespace KvStore.Daemon.Ctl.Backup.Restoring;
 

@@ -1,9 +1,9 @@
+using KvStore.Core.Health;
 using KvStore.Daemon.Backup;
 using KvStore.Daemon.Ctl.Shared.Documents;
 using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Backup.Restoring;
@@ -31,7 +31,7 @@ internal sealed class TokenRestore(KvClient client, RestorePoint snapshot, CtlCo
             return Print(unchanged, isChanged: false, $"The cluster has the token {name}, so nothing has changed.\n");
         }
 
-        var change = await AdmissionOfAsync(token, client, context);
+        var change = new ChangeRequest.Admit(token);
         if (await IsRevokedAsync(change, client, context))
         {
             throw Refusal(
@@ -40,7 +40,7 @@ internal sealed class TokenRestore(KvClient client, RestorePoint snapshot, CtlCo
                 $"'sudo kvctl token create {name}' issues a new one. The token could {TokenText.Scope(token)}");
         }
 
-        var hasExpired = token.EndsMs != 0 && token.EndsMs <= TokenSurvey.NowMs(client, known);
+        var hasExpired = token.EndsMs != 0 && token.EndsMs <= known.TimeMs;
         var details = DetailsOf(change.Token, hasExpired);
         if (context.Settings.Json) context.Say(details.TrimEnd());
         if (isPlan) return Print(unchanged, isChanged: false, $"The token {name} would be restored.\n{details}");
@@ -48,19 +48,6 @@ internal sealed class TokenRestore(KvClient client, RestorePoint snapshot, CtlCo
         await TokenSurvey.SpreadAsync(client, node => node.Tokens.Any(other => other.Name == name), interrupted);
         var result = hasExpired ? "is restored" : "works again";
         return Print(reply, isChanged: true, $"The token {name} {result}. No key was changed.\n{details}");
-    }
-
-    /// <summary>Returns the request that adds a saved token, without the rights that the cluster cannot store.</summary>
-    public static async Task<ChangeRequest.Admit> AdmissionOfAsync(
-        AccessToken token, KvClient client, CtlContext context)
-    {
-        if (token.ReadPrefixes.Count == 0) return new ChangeRequest.Admit(token);
-        var topology = await context.Retry.RunAsync(
-            async _ => await client.Admin.TopologyAsync(cancellation: context.Interrupted), context.Interrupted);
-        if (topology.Level.Number >= FeatureLevel.EditableRights) return new ChangeRequest.Admit(token);
-        context.Say($"kvctl: the token {token.Name} loses its read prefixes, which need feature level "
-            + $"{FeatureLevel.EditableRights}. After the upgrade, add them with 'sudo kvctl token update'");
-        return new ChangeRequest.Admit(token with { ReadPrefixes = [] });
     }
 
     /// <summary>Asks the cluster whether it has revoked the secret of a saved token.</summary>

@@ -1,6 +1,6 @@
 using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Protocol.Client;
-using KvStore.Protocol.Health;
+using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Backup.Saving;
 

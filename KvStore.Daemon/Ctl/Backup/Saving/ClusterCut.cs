@@ -1,8 +1,8 @@
 using System.Diagnostics;
+using KvStore.Core.SnapshotFiles;
 using KvStore.Daemon.Backup;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
-using KvStore.Protocol.Snapshots;
 
 namespace KvStore.Daemon.Ctl.Backup.Saving;
 
@@ -60,9 +60,9 @@ internal sealed class ClusterCut(
                 return cut.Round == CutAction.Probe ? throw cut.Failure! : cut;
             }, context.Interrupted);
         }
-        catch (KvException refusal) when (refusal.Code is KvError.InvalidRequest or KvError.Overloaded)
+        catch (KvException refusal) when (refusal.Code == KvError.Overloaded)
         {
-            Failure = refusal.Code == KvError.Overloaded ? refusal.Message : "a node runs a release before 0.3";
+            Failure = refusal.Message;
             return null;
         }
     }

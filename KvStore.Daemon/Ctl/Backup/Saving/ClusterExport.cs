@@ -1,7 +1,7 @@
+using KvStore.Core.SnapshotFiles;
 using KvStore.Daemon.Ctl.Shared.Plans;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
-using KvStore.Protocol.Snapshots;
 
 namespace KvStore.Daemon.Ctl.Backup.Saving;
 

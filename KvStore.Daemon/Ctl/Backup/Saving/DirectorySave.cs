@@ -1,7 +1,7 @@
 using KvStore.Daemon.Backup;
 using KvStore.Daemon.Ctl.Backup.Documents;
 using KvStore.Daemon.Reporting;
-using KvStore.Protocol.Snapshots;
+using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Backup.Saving;
 

@@ -1,6 +1,6 @@
+using KvStore.Core.Health;
 using KvStore.Daemon.Backup;
 using KvStore.Daemon.Reporting;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Backup.Saving;

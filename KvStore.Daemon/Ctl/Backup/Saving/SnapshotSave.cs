@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using System.Security.Cryptography;
+using KvStore.Core.SnapshotFiles;
 using KvStore.Daemon.Backup;
 using KvStore.Daemon.Ctl.Backup.Documents;
 using KvStore.Daemon.Ctl.Framework.Arguments;
@@ -8,7 +9,6 @@ using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
-using KvStore.Protocol.Snapshots;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Backup.Saving;
@@ -101,18 +101,9 @@ internal sealed class SnapshotSave(KvClient client, CutPolicy policy, BackupCloc
 
         async Task<CutReply> PinAsync(ushort partition)
         {
-            try
-            {
-                var request = new CutRequest(CutAction.Pin, partition, Since: since[partition].Index, SinceLogTime: since[partition].LogTime);
-                return await client.Admin.CutAsync(request, timeout: default, context.Interrupted);
-            }
-            catch (KvException refusal) when (refusal.Code == KvError.InvalidRequest)
-            {
-                throw new KvException(KvError.UnsupportedVersion, "increments need release 0.3 or later on all nodes")
-                {
-                    Advice = "finish the upgrade, or leave out --incremental",
-                };
-            }
+            var (index, logTime) = (since[partition].Index, since[partition].LogTime);
+            var request = new CutRequest(CutAction.Pin, partition, Since: index, SinceLogTime: logTime);
+            return await client.Admin.CutAsync(request, timeout: default, context.Interrupted);
         }
     }
 

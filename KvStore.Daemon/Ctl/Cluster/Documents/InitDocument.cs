@@ -1,4 +1,3 @@
-using KvStore.Daemon.Ctl.Cluster.Legacy;
 using KvStore.Daemon.Ctl.Shared.Documents;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Links;
@@ -18,9 +17,9 @@ internal static class InitDocument
         .Add("address", Shape.Text, node => node.Address, "advertised host:port");
 
     private static readonly Fields<InitReply> s_fields = new Fields<InitReply>()
-        .Add("state", Shape.OneOf(["waiting", "member", .. InitWithNodes.States]),
+        .Add("state", Shape.OneOf("waiting", "member"),
             reply => reply.IsMember ? "member" : "waiting",
-            "whether the cluster is bootstrapped; the last two values occur only with --nodes")
+            "whether the cluster is bootstrapped")
         .Add("size", Shape.Integer, reply => reply.Size, "initial or current number of nodes")
         .Add("invitation", Shape.OptionalText, reply => reply.Invitation,
             "the invitation for 'cluster join' on other hosts; set by a bootstrapping node, or by a member on request")
@@ -51,5 +50,5 @@ internal static class InitDocument
 
     public static string JsonSchema() => s_fields.JsonSchema(
         Schema, "The progress of a bootstrap or a join.",
-        [new("changed", Shape.Flag, "only from 'cluster init --if-absent': false if the node was a member already"), .. InitWithNodes.Fields]);
+        [new("changed", Shape.Flag, "only from 'cluster init --if-absent': false if the node was a member already")]);
 }

@@ -1,6 +1,5 @@
 using System.Text;
 using KvStore.Daemon.Reporting;
-using KvStore.Daemon.Reporting.Legacy;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Cluster.Documents;
@@ -20,8 +19,7 @@ internal static class MembersDocument
             "whether the node is active, is leaving, or was lost and awaits a replacement (vacant)")
         .Add("reachable", Shape.Flag.OrNull(),
             member => member.Liveness == Liveness.Unknown ? null : member.Liveness == Liveness.Up,
-            "whether the queried node receives its heartbeats")
-        .Include(OldFields.Member, member => member);
+            "whether the queried node receives its heartbeats");
 
     private static readonly Fields<TopologyReply> s_fields = new Fields<TopologyReply>()
         .Add("cluster_id", Shape.Id, topology => topology.ClusterId, "the cluster ID")

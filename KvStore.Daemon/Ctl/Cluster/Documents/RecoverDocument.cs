@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text;
+using KvStore.Core.Health;
 using KvStore.Daemon.Reporting;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Cluster.Documents;

@@ -1,7 +1,6 @@
 using System.Text;
+using KvStore.Core.Health;
 using KvStore.Daemon.Reporting;
-using KvStore.Daemon.Reporting.Legacy;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Cluster.Documents;
@@ -28,8 +27,7 @@ internal static class RingDocument
             + "Before you stop a node, ask `node safe-to-stop`")
         .Add("moving", Shape.Flag.OrNull(), place => place.IsMoving,
             "whether its replicas are still moving to held_by; null: its primary has not reported")
-        .Add("primary", Shape.Text.OrNull(), place => place.Primary, "the node that leads it")
-        .Include(OldFields.RingReplicas, place => place.Replicas);
+        .Add("primary", Shape.Text.OrNull(), place => place.Primary, "the node that leads it");
 
     private static readonly Fields<ClusterHealth> s_fields = new Fields<ClusterHealth>()
         .Add("cluster_id", Shape.Id, cluster => cluster.Topology.ClusterId, "the cluster ID")

@@ -1,5 +1,5 @@
+using KvStore.Core.Health;
 using KvStore.Daemon.Reporting;
-using KvStore.Protocol.Health;
 
 namespace KvStore.Daemon.Ctl.Cluster.Documents;
 

@@ -1,7 +1,7 @@
 using System.CommandLine;
+using KvStore.Core.Health;
 using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Daemon.Reporting;
-using KvStore.Protocol.Health;
 
 namespace KvStore.Daemon.Ctl.Cluster.Operations;
 

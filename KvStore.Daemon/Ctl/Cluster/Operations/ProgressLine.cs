@@ -1,7 +1,7 @@
 using System.Diagnostics;
+using KvStore.Core.Health;
 using KvStore.Daemon.Ctl.Framework.Output;
 using KvStore.Daemon.Reporting;
-using KvStore.Protocol.Health;
 
 namespace KvStore.Daemon.Ctl.Cluster.Operations;
 

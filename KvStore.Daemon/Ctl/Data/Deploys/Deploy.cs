@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using KvStore.Core.Rollouts;
 using KvStore.Daemon.Ctl.Shared.Plans;
 using KvStore.Daemon.Ctl.Shared.Rollouts;
 using KvStore.Daemon.Reporting;

@@ -1,7 +1,6 @@
 using System.Text;
 using KvStore.Daemon.Undo;
 using KvStore.Protocol.Client;
-using KvStore.Protocol.Messages;
 using KvStore.Protocol.Services;
 
 namespace KvStore.Daemon.Ctl.Data.Deploys;

@@ -1,8 +1,8 @@
 using System.Diagnostics;
+using KvStore.Core.Timelines;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
-using KvStore.Protocol.Tracing;
 
 namespace KvStore.Daemon.Ctl.Data.Queries;
 

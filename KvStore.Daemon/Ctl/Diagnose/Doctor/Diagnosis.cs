@@ -1,9 +1,10 @@
+using KvStore.Core.Health;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Daemon.Reporting;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Diagnose.Doctor;
 

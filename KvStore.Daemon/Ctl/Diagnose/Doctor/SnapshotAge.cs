@@ -1,4 +1,5 @@
-using KvStore.Protocol.Health;
+using KvStore.Core.Health;
+using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Diagnose.Doctor;
 

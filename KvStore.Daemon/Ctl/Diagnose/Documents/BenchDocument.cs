@@ -1,8 +1,9 @@
 using System.Text;
+using KvStore.Core.Health;
 using KvStore.Daemon.Ctl.Diagnose.Load;
 using KvStore.Daemon.Measurement;
 using KvStore.Daemon.Reporting;
-using KvStore.Protocol.Health;
+using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Diagnose.Documents;
 

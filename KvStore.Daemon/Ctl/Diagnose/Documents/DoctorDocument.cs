@@ -1,6 +1,6 @@
+using KvStore.Core.Rollouts;
 using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Daemon.Reporting;
-using KvStore.Protocol.Services;
 
 namespace KvStore.Daemon.Ctl.Diagnose.Documents;
 

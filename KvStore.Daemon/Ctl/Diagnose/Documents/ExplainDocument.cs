@@ -1,7 +1,6 @@
 using System.Text;
+using KvStore.Core.Health;
 using KvStore.Daemon.Reporting;
-using KvStore.Daemon.Reporting.Legacy;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Diagnose.Documents;
@@ -58,9 +57,7 @@ internal static class ExplainDocument
         .Add("local_read", s_verdict.Object, reply => reply.LocalRead, "whether a local read would succeed now")
         .Add("quorum_read", s_verdict.Object, reply => reply.QuorumRead, "whether a quorum read would succeed now")
         .Add("strong_write", s_verdict.Object, reply => reply.StrongWrite, "whether a strong write would succeed now")
-        .Add("fast_write", s_verdict.Object.OrNull(), reply => reply.FastWrite.Why == "" ? null : reply.FastWrite,
-            "whether a fast write would succeed now; null if the node runs an older release")
-        .Include(OldFields.ExplainReplicas(NameOf, Role, s_log, s_age), reply => reply);
+        .Add("fast_write", s_verdict.Object, reply => reply.FastWrite, "whether a fast write would succeed now");
 
     private static readonly Fields<(byte[] Key, ExplainReply Reply)> s_fields =
         new Fields<(byte[] Key, ExplainReply Reply)>()

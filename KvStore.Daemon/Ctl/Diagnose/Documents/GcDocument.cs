@@ -1,6 +1,6 @@
+using KvStore.Core.Health;
 using KvStore.Daemon.Ctl.Diagnose.Queries;
 using KvStore.Daemon.Reporting;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Diagnose.Documents;

@@ -1,8 +1,10 @@
 using System.Text;
+using KvStore.Core.Health;
 using KvStore.Daemon.Ctl.Shared.Live;
 using KvStore.Daemon.Reporting;
-using KvStore.Protocol.Health;
-using NodeRates = (KvStore.Protocol.Health.MemberHealth Member, KvStore.Daemon.Ctl.Shared.Live.TrafficRates? Rates);
+using KvStore.Protocol.Messages;
+
+using NodeRates = (KvStore.Core.Health.MemberHealth Member, KvStore.Daemon.Ctl.Shared.Live.TrafficRates? Rates);
 
 namespace KvStore.Daemon.Ctl.Diagnose.Documents;
 

@@ -1,7 +1,7 @@
 using System.Diagnostics;
 using KvStore.Daemon.Ctl.Shared.Documents;
 using KvStore.Daemon.Reporting;
-using KvStore.Protocol.Health;
+using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Framework.Output;
 

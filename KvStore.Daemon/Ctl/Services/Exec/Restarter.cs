@@ -1,4 +1,6 @@
 using System.Diagnostics;
+using KvStore.Core.Health;
+using KvStore.Core.Rollouts;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Framework.Children;
 using KvStore.Daemon.Ctl.Services.Checks;
@@ -6,7 +8,7 @@ using KvStore.Daemon.Ctl.Services.Turns;
 using KvStore.Daemon.Ctl.Services.Watching;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
-using KvStore.Protocol.Health;
+using KvStore.Protocol.Messages;
 using KvStore.Protocol.Services;
 
 namespace KvStore.Daemon.Ctl.Services.Exec;

@@ -1,6 +1,6 @@
+using KvStore.Core.Rollouts;
 using KvStore.Daemon.Ctl.Services.Checks;
-using KvStore.Protocol.Health;
-using KvStore.Protocol.Services;
+using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Services.Exec;
 

@@ -1,6 +1,7 @@
+using KvStore.Core.Health;
+using KvStore.Core.Rollouts;
 using KvStore.Daemon.Ctl.Framework.Children;
 using KvStore.Daemon.Ctl.Services.Turns;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Services;
 

@@ -1,3 +1,4 @@
+using KvStore.Core.Rollouts;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Ctl.Shared.Rollouts;
 using KvStore.Protocol.Messages;

@@ -1,3 +1,4 @@
+using KvStore.Core.Rollouts;
 using KvStore.Daemon.Ctl.Services.Watching;
 using KvStore.Daemon.Ctl.Shared.Rollouts;
 using KvStore.Daemon.Reporting;
@@ -5,6 +6,7 @@ using KvStore.Protocol.Client;
 using KvStore.Protocol.Client.Leasing;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Services;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Services.Turns;
 

@@ -15,15 +15,9 @@ internal sealed record ReportedRun(ServiceReporter Reporter, SharedClient Client
     public static async Task<int> RunAsync(
         IReadOnlyList<ServiceSource> sources, CtlContext context, Func<ReportedRun, Task<int>> run)
     {
-        var words = context.Settings.Child!.Words;
-        var inner = Innermost(words);
+        var inner = Innermost(context.Settings.Child!.Words);
         await using var client = new SharedClient(context);
-        var reporter = new ServiceReporter(
-            client.ConnectAsync, ProgramOf(inner[0]), sources,
-            inner == words ? ServiceMarks.None : ServiceMarks.IsNested)
-        {
-            OwnsClient = false,
-        };
+        var reporter = new ServiceReporter(client.ConnectAsync, ProgramOf(inner[0]), sources) { OwnsClient = false };
         context.Warn(reporter.Problem);
         try
         {

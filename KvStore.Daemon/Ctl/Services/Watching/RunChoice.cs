@@ -1,6 +1,6 @@
+using KvStore.Core.Health;
 using KvStore.Daemon.Ctl.Framework.Children;
 using KvStore.Daemon.Ctl.Services.Turns;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Services;

@@ -1,6 +1,6 @@
 using System.Text;
+using KvStore.Core.Health;
 using KvStore.Daemon.Reporting;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Shared.Documents;

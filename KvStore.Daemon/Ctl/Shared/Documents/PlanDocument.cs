@@ -1,7 +1,7 @@
+using KvStore.Core.Health;
 using KvStore.Daemon.Ctl.Shared.Plans;
 using KvStore.Daemon.Reporting;
 using KvStore.Daemon.Undo;
-using KvStore.Protocol.Health;
 
 namespace KvStore.Daemon.Ctl.Shared.Documents;
 

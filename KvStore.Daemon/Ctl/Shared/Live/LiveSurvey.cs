@@ -1,6 +1,6 @@
+using KvStore.Core.Health;
 using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Protocol.Client;
-using KvStore.Protocol.Health;
 
 namespace KvStore.Daemon.Ctl.Shared.Live;
 

@@ -1,5 +1,4 @@
 using KvStore.Protocol.Client;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
 

@@ -28,14 +28,9 @@ internal sealed record UndoLack(string Cause, string Remedy)
     /// <summary>Returns null if the history keeps the whole command.</summary>
     /// <param name="history">The policies and their room. Null if they are unknown.</param>
     public static UndoLack? Of(
-        IReadOnlyCollection<KeyWrite> writes, WriteOrigin origin, TopologyReply topology, KeyHistoryReply? history)
+        IReadOnlyCollection<KeyWrite> writes, TopologyReply topology, KeyHistoryReply? history)
     {
-        var level = topology.Level;
-        if (level.Number < FeatureLevel.ManualChanges)
-            return new($"an undo needs feature level {FeatureLevel.ManualChanges}", Upgrade);
         if (writes.Count > ChangeStamp.MaxKeys) return TooManyKeys;
-        if (level.Trial < FeatureLevel.LongNotes && Encoding.UTF8.GetByteCount(origin.Note) > Author.MaxMessageBytes)
-            return new("release 0.4 has no room for an id behind so long a message", "Shorten the message");
         if (history is null)
         {
             return new("the cluster has not said what its history keeps", "Repeat it when the cluster is healthy")

@@ -24,7 +24,7 @@ internal sealed class UndoOffer
         _prefix = prefix;
         var stamped = context.Stamped(writes.Count);
         if (context.Settings.WriteOrigin.IsManual)
-            Lack = UndoLack.Of(writes, stamped.Settings.WriteOrigin, topology, history.Reply);
+            Lack = UndoLack.Of(writes, topology, history.Reply);
         Context = Lack switch
         {
             null or { IsPartial: true } => stamped,

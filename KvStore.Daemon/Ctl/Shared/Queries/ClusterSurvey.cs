@@ -1,6 +1,6 @@
 using System.Diagnostics;
+using KvStore.Core.Health;
 using KvStore.Protocol.Client;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Shared.Queries;

@@ -42,15 +42,9 @@ internal static class EtcdHistory
     /// <exception cref="KvException">The cluster has no history, or the request has failed.</exception>
     public static async Task<HistoryReply> AskAsync(KvClient client, HistoryRequest request, CancellationToken cancellation)
     {
-        // An older node would blame the token for a frame that it does not know.
-        if (client.KnownTopology is { Level.Trial: < FeatureLevel.Coordination }) throw NeedsUpgrade("a node runs a release that keeps no history");
         try
         {
             return await client.HistoryAsync(request, cancellation);
-        }
-        catch (KvException failure) when (failure.Code == KvError.InvalidRequest)
-        {
-            throw NeedsUpgrade($"a node runs a release that keeps no history: {failure.Message}");
         }
         catch (KvException failure) when (failure.Code == KvError.NotFound)
         {
@@ -72,7 +66,4 @@ internal static class EtcdHistory
     public static KvException Refusal(string message, string advice) => new(KvError.InvalidRequest, message) { Advice = advice };
 
     private static long? IndexOf(HistoryReply reply) => reply.Changes is [var only] ? (long)only.Record.Revision.Index : null;
-
-    private static KvException NeedsUpgrade(string message) =>
-        new(KvError.UnsupportedVersion, message) { Advice = "upgrade all nodes, and run 'sudo kvctl cluster finalize-upgrade'" };
 }

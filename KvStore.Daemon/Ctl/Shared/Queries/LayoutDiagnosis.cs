@@ -1,6 +1,6 @@
+using KvStore.Core.Health;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
@@ -49,8 +49,7 @@ internal static class LayoutDiagnosis
 
     /// <summary>A plan would include the copies of open operations, and of absent members that return.</summary>
     public static bool MayRegroup(TopologyReply topology) =>
-        topology.Level.Number >= FeatureLevel.Sites
-        && topology.Members.Count >= 2 * Limits.Replicas
+        topology.Members.Count >= 2 * Limits.Replicas
         && topology.Members.All(member => member is { TakesReplicas: true, Liveness: Liveness.Up })
         && !topology.Operations.Any(operation => operation.IsOpen);
 

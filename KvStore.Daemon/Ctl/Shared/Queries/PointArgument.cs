@@ -1,9 +1,9 @@
+using KvStore.Core.Health;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
 using KvStore.Daemon.Undo;
 using KvStore.Protocol.Client;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Shared.Queries;
@@ -29,19 +29,9 @@ internal static class PointArgument
     public static async Task<HistoryPoint> OfAsync(string option, string text, KvClient client, byte[] name, CtlContext context)
     {
         if (HistoryPoint.OfRevision(text) is { } revision) return revision;
-        var clockMs = (await (await client.HistoryReaderAsync(context.Interrupted)).PoliciesAsync(name)).ClockMs;
+        var nowMs = (await (await client.HistoryReaderAsync(context.Interrupted)).PoliciesAsync(name)).ClockMs;
         var hostMs = context.Streams.Time.GetUtcNow().ToUnixTimeMilliseconds();
-        var nowMs = clockMs > 0 ? clockMs : client.ClusterTimeMs > 0 ? (long)client.ClusterTimeMs : hostMs;
         var skewMs = Math.Abs(hostMs - nowMs) > ClockJump.ToleranceMs ? hostMs - nowMs : 0;
-
-        // Release 0.3 reports only the log time, so a log that is ahead looks like a host that is behind.
-        if (clockMs == 0 && skewMs < 0)
-        {
-            throw new KvException(KvError.InvalidRequest, $"the cluster time is {Spoken(skewMs)} ahead of this host's clock")
-            {
-                Advice = "give a revision, or correct the clock",
-            };
-        }
 
         var isAge = RestoreTime.AgeMs(text.Trim()) is not null || text.Trim() is "now" or RestoreTime.Latest;
         var timeMs = RestoreTime.Read(option, text, DateTimeOffset.FromUnixTimeMilliseconds(isAge ? nowMs : hostMs), context);

@@ -38,13 +38,6 @@ internal sealed record PolicySurvey(IReadOnlyList<HistoryPolicy> Policies, ulong
     public static async Task ChangeAsync(KvClient client, ChangeRequest change, byte[] prefix, TimeSpan timeout, CancellationToken cancellation)
     {
         var reader = await client.HistoryReaderAsync(cancellation);
-        if (!reader.IsSupported)
-        {
-            throw new KvException(KvError.UnsupportedVersion, "key histories need feature level 3", Outcome.NotApplied)
-            {
-                Advice = "upgrade all nodes, and run 'sudo kvctl cluster finalize-upgrade'",
-            };
-        }
 
         var version = (await client.Admin.ChangeAsync(change, cancellation: cancellation)).Version;
         var endMs = Environment.TickCount64 + (long)timeout.TotalMilliseconds;

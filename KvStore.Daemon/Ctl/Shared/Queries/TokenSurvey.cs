@@ -1,5 +1,5 @@
+using KvStore.Core.Health;
 using KvStore.Protocol.Client;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
@@ -58,10 +58,6 @@ internal sealed record TokenSurvey(TokensReply Known, IReadOnlyDictionary<string
 
         return false;
     }
-
-    /// <summary>Returns the time by which tokens expire, or 0. Nodes before 0.5.0 go by the time of their handshake.</summary>
-    public static ulong NowMs(KvClient client, TokensReply known) =>
-        known.TimeMs > 0 ? known.TimeMs : client.ClusterTimeMs;
 
     /// <summary>Returns the connections of a token. This is a lower bound if some nodes did not answer.</summary>
     public TokenUse UseOf(AccessToken token) => Uses.GetValueOrDefault(token.Name) ?? new TokenUse(token.Name, 0, 0);

@@ -1,3 +1,4 @@
+using KvStore.Core.Rollouts;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Services;
 

@@ -1,7 +1,7 @@
 using System.CommandLine;
+using KvStore.Core.Rollouts;
 using KvStore.Daemon.Ctl.Framework.Arguments;
 using KvStore.Daemon.Input;
-using KvStore.Protocol.Services;
 
 namespace KvStore.Daemon.Ctl.Shared.Rollouts;
 

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using KvStore.Core.Rollouts;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Client.Leasing;

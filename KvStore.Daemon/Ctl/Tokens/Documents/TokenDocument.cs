@@ -1,5 +1,6 @@
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Tokens.Documents;
 

@@ -1,7 +1,7 @@
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Daemon.Ctl.History;
-using KvStore.Tests.Protocol.Snapshots;
+using KvStore.Tests.SnapshotFiles;
 using NUnit.Framework;
 using Shouldly;
 
@@ -73,7 +73,7 @@ internal sealed class PrefixRestoreTests
         await using var scene = new UndoScene();
         var path = Path.Combine(scene.Folder, "snapshot");
         var record = ("session"u8.ToArray(), "saved"u8.ToArray(), 1UL, scene.LogMs + UndoScene.HourMs);
-        await File.WriteAllBytesAsync(path, SnapshotFiles.Write([[SnapshotFiles.Records(record)]]));
+        await File.WriteAllBytesAsync(path, SampleSnapshots.Write([[SampleSnapshots.Records(record)]]));
         scene.Put("session", value, ttlMs: UndoScene.HourMs);
 
         var run = await scene.RunAsync("snapshot", "restore", path, "--merge");
@@ -127,7 +127,7 @@ internal sealed class PrefixRestoreTests
     private static async Task<string> SaveAsync(UndoScene scene)
     {
         var path = Path.Combine(scene.Folder, "snapshot");
-        await File.WriteAllBytesAsync(path, SnapshotFiles.Link(1, 0, 1_000, [.. s_keys.Select(key => (key, "saved"))]));
+        await File.WriteAllBytesAsync(path, SampleSnapshots.Link(1, 0, 1_000, [.. s_keys.Select(key => (key, "saved"))]));
         return path;
     }
 }

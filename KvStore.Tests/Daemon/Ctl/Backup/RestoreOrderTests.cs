@@ -3,7 +3,7 @@ using KvStore.Protocol.Wire;
 using KvStore.Tests.Daemon.Ctl.History;
 using NUnit.Framework;
 using Shouldly;
-using static KvStore.Tests.Protocol.Snapshots.SnapshotFiles;
+using static KvStore.Tests.SnapshotFiles.SampleSnapshots;
 
 namespace KvStore.Tests.Daemon.Ctl.Backup;
 

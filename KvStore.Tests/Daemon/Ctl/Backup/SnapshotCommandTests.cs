@@ -4,7 +4,7 @@ using KvStore.Daemon.Ctl;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Daemon.Ctl.Documents;
-using KvStore.Tests.Protocol.Snapshots;
+using KvStore.Tests.SnapshotFiles;
 using NUnit.Framework;
 using Shouldly;
 
@@ -120,7 +120,7 @@ internal sealed class SnapshotCommandTests
     public async Task Snapshots_of_another_cluster_are_neither_counted_nor_deleted()
     {
         var lost = Path.Combine(_directory, "kvd-20200101T000000Z.snapshot");
-        System.IO.File.WriteAllBytes(lost, SnapshotFiles.Write([]));
+        System.IO.File.WriteAllBytes(lost, SampleSnapshots.Write([]));
         (await SaveNightlyAsync(keep: 1)).ShouldNotBe(lost);
         System.IO.File.Exists(lost).ShouldBeTrue();
     }
@@ -267,7 +267,7 @@ internal sealed class SnapshotCommandTests
         node.On(FrameType.Write, _ => Interlocked.Increment(ref writes) == 1
             ? ScriptedReply.Of(FrameType.WriteReply, output => WriteReply.Encode(output, Samples.StrongWrite))
             : ScriptedReply.Of(FrameType.Error, ErrorReply.Refusal(KvError.Unauthorized, "no", isWrite: true).Encode));
-        System.IO.File.WriteAllBytes(File, SnapshotFiles.Write([SnapshotFiles.Records(([1], [1], 5, 0))], [SnapshotFiles.Records(([2], [1], 5, 0))]));
+        System.IO.File.WriteAllBytes(File, SampleSnapshots.Write([SampleSnapshots.Records(([1], [1], 5, 0))], [SampleSnapshots.Records(([2], [1], 5, 0))]));
         var run = await CtlRun.AtAsync(node, "snapshot", "restore", File, "--json");
         run.Code.ShouldBe(ExitCode.Partial, run.Error);
         run.Documents[^1].GetProperty("outcome").ValueKind.ShouldBe(System.Text.Json.JsonValueKind.Null);
@@ -278,7 +278,7 @@ internal sealed class SnapshotCommandTests
     public async Task A_merge_after_which_records_are_missing_is_not_done()
     {
         await using var node = Empty();
-        System.IO.File.WriteAllBytes(File, SnapshotFiles.Write([SnapshotFiles.Records(([1], [1], 5, 0))]));
+        System.IO.File.WriteAllBytes(File, SampleSnapshots.Write([SampleSnapshots.Records(([1], [1], 5, 0))]));
         var run = await CtlRun.AtAsync(node, "snapshot", "restore", File, "--merge");
         run.Code.ShouldBe(ExitCode.Partial, run.Error);
         run.Out.ShouldContain("it differs from the snapshot");
@@ -288,7 +288,7 @@ internal sealed class SnapshotCommandTests
     public async Task Records_that_have_expired_since_are_not_restored()
     {
         await using var node = Empty();
-        System.IO.File.WriteAllBytes(File, SnapshotFiles.Write([SnapshotFiles.Records(([1], [1], 5, 6))]));
+        System.IO.File.WriteAllBytes(File, SampleSnapshots.Write([SampleSnapshots.Records(([1], [1], 5, 6))]));
         var run = await CtlRun.AtAsync(node, "snapshot", "restore", File);
         run.Code.ShouldBe(ExitCode.Done, run.Error);
         run.Out.ShouldContain("expired since the snapshot: 1");
@@ -314,7 +314,7 @@ internal sealed class SnapshotCommandTests
     /// <summary>One record in each part; its key rises with the part's number.</summary>
     private static ScriptedReply Part(ExportRequest request, ulong copy, bool more)
     {
-        var records = SnapshotFiles.Records(([(byte)request.Partition, (byte)request.Number], [1], 5, 0));
+        var records = SampleSnapshots.Records(([(byte)request.Partition, (byte)request.Number], [1], 5, 0));
         return ScriptedReply.Of(FrameType.ExportReply, new ExportReply(1, copy, more, 7, 318, records).Encode);
     }
 }

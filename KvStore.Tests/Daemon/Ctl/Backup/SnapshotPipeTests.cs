@@ -3,7 +3,7 @@ using KvStore.Daemon.Ctl;
 using KvStore.Daemon.Ctl.Backup.Restoring;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
-using KvStore.Tests.Protocol.Snapshots;
+using KvStore.Tests.SnapshotFiles;
 using NUnit.Framework;
 using Shouldly;
 
@@ -13,7 +13,7 @@ namespace KvStore.Tests.Daemon.Ctl.Backup;
 internal sealed class SnapshotPipeTests
 {
     /// <summary>Several chunks of the temporary file. Every other partition has a first attempt that does not count.</summary>
-    private static readonly byte[] s_snapshot = SnapshotFiles.Write([.. Enumerable.Range(0, 4).Select(partition => new[] { Part(partition) })]);
+    private static readonly byte[] s_snapshot = SampleSnapshots.Write([.. Enumerable.Range(0, 4).Select(partition => new[] { Part(partition) })]);
 
     [Test]
     public async Task A_stream_that_is_cut_or_changed_anywhere_is_refused_before_any_request()
@@ -117,6 +117,6 @@ internal sealed class SnapshotPipeTests
     {
         var value = new byte[100_000];
         new Random(number).NextBytes(value);
-        return SnapshotFiles.Records((Encoding.ASCII.GetBytes($"key{number}"), value, 1, 0));
+        return SampleSnapshots.Records((Encoding.ASCII.GetBytes($"key{number}"), value, 1, 0));
     }
 }

@@ -1,8 +1,8 @@
 using System.Text;
+using KvStore.Core.Health;
 using KvStore.Daemon.Ctl;
 using KvStore.Daemon.Ctl.Cluster.Operations;
 using KvStore.Daemon.Ctl.Framework.Output;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Daemon.Ctl.Documents;
@@ -42,22 +42,16 @@ public sealed class ChangeCommandTests
     [TestCase("cluster rebuild n4 --json", ExitCode.Usage, 0)]
     [TestCase("cluster rebuild --help", ExitCode.Done, 0)]
     [TestCase("help cluster rebuild", ExitCode.Done, 0)]
-    public async Task The_former_name_of_rebuild_does_the_same(string line, int status, int changes)
+    public async Task A_rebuild_asks_for_at_most_one_change(string line, int status, int changes)
     {
-        (await RunAsync(line.Replace("rebuild", "repair"))).ShouldBe(await RunAsync(line));
-
-        async Task<(string Out, string Error)> RunAsync(string words)
-        {
-            await using var node = Changing(OperationResult.Done);
-            var run = await CtlRun.AtAsync(node, words.Split(' '));
-            run.Code.ShouldBe(status, run.Error);
-            node.Received.Count(request => request.Type == FrameType.ChangeTopology).ShouldBe(changes);
-            if (changes == 0) return (run.Out, run.Error);
-            var sent = ChangeRequest.Decode(node.Only(FrameType.ChangeTopology));
-            sent.ShouldBeOfType<ChangeRequest.Rebuild>().Nodes.ShouldBeEmpty();
-            sent.IsPlan.ShouldBe(words.Contains("--plan", StringComparison.Ordinal));
-            return (run.Out, run.Error);
-        }
+        await using var node = Changing(OperationResult.Done);
+        var run = await CtlRun.AtAsync(node, line.Split(' '));
+        run.Code.ShouldBe(status, run.Error);
+        node.Received.Count(request => request.Type == FrameType.ChangeTopology).ShouldBe(changes);
+        if (changes == 0) return;
+        var sent = ChangeRequest.Decode(node.Only(FrameType.ChangeTopology));
+        sent.ShouldBeOfType<ChangeRequest.Rebuild>().Nodes.ShouldBeEmpty();
+        sent.IsPlan.ShouldBe(line.Contains("--plan", StringComparison.Ordinal));
     }
 
     [Test]

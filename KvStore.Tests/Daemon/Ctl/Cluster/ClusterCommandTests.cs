@@ -10,7 +10,7 @@ using Shouldly;
 namespace KvStore.Tests.Daemon.Ctl.Cluster;
 
 /// <summary>cluster init, join, status, ring and members against nodes that answer as told.</summary>
-public sealed class ClusterCommandTests
+internal sealed class ClusterCommandTests
 {
     [Test]
     public async Task Init_prints_the_invitation()
@@ -100,7 +100,7 @@ public sealed class ClusterCommandTests
             .ShouldBe(HealthSamples.Moving.Moves.Keys.Order());
         MarksOf(HealthSamples.OneSilent).Distinct().Order().ShouldBe(["false", "null"]);
 
-        static IEnumerable<string> MarksOf(KvStore.Protocol.Health.ClusterHealth cluster) =>
+        static IEnumerable<string> MarksOf(KvStore.Core.Health.ClusterHealth cluster) =>
             System.Text.Json.JsonElement.Parse(RingDocument.Json(cluster).Finish().Span).GetProperty("ring").EnumerateArray()
                 .Select(partition => partition.GetProperty("moving").GetRawText());
     }

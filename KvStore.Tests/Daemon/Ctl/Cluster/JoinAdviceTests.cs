@@ -2,7 +2,7 @@ using KvStore.Daemon.Ctl;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Daemon.Ctl.Documents;
-using KvStore.Tests.Protocol.Health;
+using KvStore.Tests.Health;
 using KvStore.Tests.Ring;
 using NUnit.Framework;
 using Shouldly;

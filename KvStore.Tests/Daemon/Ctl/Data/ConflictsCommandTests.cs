@@ -9,7 +9,7 @@ using Shouldly;
 namespace KvStore.Tests.Daemon.Ctl.Data;
 
 /// <summary>The journal of conflicts, against a node that answers as told.</summary>
-public sealed class ConflictsCommandTests
+internal sealed class ConflictsCommandTests
 {
     [Test]
     public async Task List_asks_every_partition_page_after_page()

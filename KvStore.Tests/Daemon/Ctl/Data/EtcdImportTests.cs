@@ -161,18 +161,6 @@ internal sealed class EtcdImportTests
     }
 
     [Test]
-    public async Task Below_level_6_the_import_is_refused_and_a_repeat_after_the_upgrade_corrects_it()
-    {
-        await StopAsync();
-        Use(new EtcdCluster(SimCluster.SmallOptions with { FeatureLevel = 5 }));
-        await MustInsistAsync(Export, "", "finalize-upgrade");
-
-        _etcd.FinalizeUpgrade(FeatureLevel.EtcdImports);
-        (await ImportAsync(Export)).Error.ShouldNotContain(Warning);
-        Stored.Kvs.Select(record => record.CreateRevision).ShouldBe([20, 30, 40]);
-    }
-
-    [Test]
     public async Task Without_a_listener_the_import_is_refused_and_times_to_live_keep_working()
     {
         await _gateway.DisposeAsync();

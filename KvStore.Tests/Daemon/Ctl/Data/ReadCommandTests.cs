@@ -8,7 +8,7 @@ using Shouldly;
 namespace KvStore.Tests.Daemon.Ctl.Data;
 
 /// <summary>get, scan and explain against a node that answers as told.</summary>
-public sealed class ReadCommandTests
+internal sealed class ReadCommandTests
 {
     [Test]
     public async Task A_get_prints_the_value_alone()

@@ -11,7 +11,7 @@ using Shouldly;
 namespace KvStore.Tests.Daemon.Ctl.Data;
 
 /// <summary>put and delete against a node that answers as told.</summary>
-public sealed class WriteCommandTests
+internal sealed class WriteCommandTests
 {
     private static readonly ErrorReply s_noQuorum = new()
     {

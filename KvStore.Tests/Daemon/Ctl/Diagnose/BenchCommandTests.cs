@@ -9,7 +9,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Ctl.Diagnose;
 
-public sealed class BenchCommandTests
+internal sealed class BenchCommandTests
 {
     [Test]
     public async Task A_mix_with_gets_stores_all_keys_first_and_then_does_as_many_operations_as_asked()

@@ -1,12 +1,12 @@
+using KvStore.Core.Health;
 using KvStore.Daemon.Ctl.Diagnose.Doctor;
-using KvStore.Protocol.Health;
 using KvStore.Tests.Daemon.Ctl.Documents;
 using NUnit.Framework;
 using Shouldly;
 
 namespace KvStore.Tests.Daemon.Ctl.Diagnose;
 
-public sealed class DiagnosisTests
+internal sealed class DiagnosisTests
 {
     [TestCase("127.0.0.1:7400 127.0.0.2:7400 [::1]:7400", "n1, n2, n3 run on one host (localhost)")]
     [TestCase("10.0.0.1:7400 10.0.0.2:7400 10.0.0.1:7410", "n1, n3 run on one host (10.0.0.1)")]

@@ -8,7 +8,7 @@ using Shouldly;
 namespace KvStore.Tests.Daemon.Ctl.Diagnose;
 
 /// <summary>`kvctl gc why` asks all primaries, and names the nodes that they wait for.</summary>
-public sealed class GcWhyCommandTests
+internal sealed class GcWhyCommandTests
 {
     private const ulong Day = 24 * 3_600_000;
 

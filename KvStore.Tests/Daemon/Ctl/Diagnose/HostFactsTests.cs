@@ -6,7 +6,7 @@ using Shouldly;
 namespace KvStore.Tests.Daemon.Ctl.Diagnose;
 
 /// <summary>What is read from the system's files, here from copies of them.</summary>
-public sealed class HostFactsTests
+internal sealed class HostFactsTests
 {
     private string _root = "";
 

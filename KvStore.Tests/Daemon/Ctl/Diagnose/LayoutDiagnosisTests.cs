@@ -1,11 +1,11 @@
+using KvStore.Core.Health;
 using KvStore.Core.Primitives;
 using KvStore.Core.Ring;
 using KvStore.Daemon.Ctl.Shared.Queries;
 using KvStore.Daemon.Reporting;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
-using KvStore.Tests.Protocol.Health;
+using KvStore.Tests.Health;
 using KvStore.Tests.Ring;
 using NUnit.Framework;
 using Shouldly;
@@ -117,10 +117,8 @@ internal sealed class LayoutDiagnosisTests
     }
 
     [Test]
-    public void No_regrouping_is_planned_for_an_older_feature_level_or_while_a_node_is_down()
+    public void No_regrouping_is_planned_while_a_node_is_down()
     {
-        var topology = Reported.TopologyOf(Reported.Cluster("------"));
-        LayoutDiagnosis.MayRegroup(topology with { Level = FeatureLevel.First }).ShouldBeFalse();
         LayoutDiagnosis.MayRegroup(Reported.TopologyOf(Reported.Cluster("------", "n1"))).ShouldBeFalse();
     }
 

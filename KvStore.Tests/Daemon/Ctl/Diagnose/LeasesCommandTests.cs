@@ -9,12 +9,12 @@ using Shouldly;
 namespace KvStore.Tests.Daemon.Ctl.Diagnose;
 
 /// <summary>The list of leases, against a node that answers as told.</summary>
-public sealed class LeasesCommandTests
+internal sealed class LeasesCommandTests
 {
     [Test]
     public async Task It_asks_every_partition_page_after_page_and_sorts_by_name()
     {
-        await using var node = AtLevel(FeatureLevel.Coordination).On(FrameType.Leases, body => LeasesRequest.Decode(body) switch
+        await using var node = ScriptedNode.Whole().On(FrameType.Leases, body => LeasesRequest.Decode(body) switch
         {
             { Prefix.Length: not 5 } => Page(0),
             { Partition: 5, From: 0 } => Page(9, "jobs/c"),
@@ -26,21 +26,6 @@ public sealed class LeasesCommandTests
         run.Code.ShouldBe(ExitCode.Done, run.Error);
         run.Documents.Select(lease => lease.GetProperty("key").GetProperty("utf8").GetString()).ShouldBe(["jobs/a", "jobs/b", "jobs/c"]);
         (await CtlRun.AtAsync(node, "leases", "web/")).Out.ShouldBe("No leases.\n");
-    }
-
-    [Test]
-    public async Task A_cluster_at_the_first_level_has_none_and_is_not_asked()
-    {
-        await using var node = AtLevel(1).Refuse(FrameType.Leases, ErrorReply.Refusal(KvError.InvalidRequest, "unknown type", isWrite: false));
-        var run = await CtlRun.AtAsync(node, "leases");
-        (run.Code, run.Out).ShouldBe((ExitCode.Done, "No leases.\n"));
-    }
-
-    private static ScriptedNode AtLevel(byte level)
-    {
-        var (node, sample) = (new ScriptedNode(), Samples.Topology());
-        var topology = sample with { Members = [.. sample.Members.Select(member => member with { Address = node.Address })], Level = FeatureLevel.Of(level) };
-        return node.On(FrameType.Topology, _ => ScriptedReply.Of(FrameType.TopologyReply, topology.Encode));
     }
 
     private static ScriptedReply Page(ulong next, params string[] names) => ScriptedReply.Of(

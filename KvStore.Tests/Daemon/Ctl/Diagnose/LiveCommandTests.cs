@@ -8,7 +8,7 @@ using Shouldly;
 namespace KvStore.Tests.Daemon.Ctl.Diagnose;
 
 /// <summary>top, check and doctor against a node that answers as told.</summary>
-public sealed class LiveCommandTests
+internal sealed class LiveCommandTests
 {
     [Test]
     [Slow]

@@ -5,7 +5,7 @@ using Shouldly;
 namespace KvStore.Tests.Daemon.Ctl.Diagnose;
 
 /// <summary>Which operations on which keys a load asks for.</summary>
-public sealed class LoadChoiceTests
+internal sealed class LoadChoiceTests
 {
     [TestCase("get=95,put=5", 95, 5)]
     [TestCase("put=1", 0, 1)]

@@ -4,7 +4,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Ctl.Diagnose;
 
-public sealed class LoadGeneratorTests
+internal sealed class LoadGeneratorTests
 {
     [Test]
     public async Task Known_failures_are_counted_and_not_measured()

@@ -9,7 +9,7 @@ using Shouldly;
 namespace KvStore.Tests.Daemon.Ctl.Diagnose;
 
 /// <summary>`kvctl repair` asks until all replicas are equal.</summary>
-public sealed class RepairCommandTests
+internal sealed class RepairCommandTests
 {
     [Test]
     [Slow]

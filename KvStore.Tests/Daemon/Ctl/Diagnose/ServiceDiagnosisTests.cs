@@ -1,3 +1,4 @@
+using KvStore.Core.Rollouts;
 using KvStore.Daemon.Ctl.Diagnose.Doctor;
 using KvStore.Daemon.Diagnostics;
 using KvStore.Daemon.Reporting;
@@ -5,6 +6,7 @@ using KvStore.Protocol.Messages;
 using KvStore.Protocol.Services;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Daemon.Ctl.Documents;
+using KvStore.Tests.Rollouts;
 using NUnit.Framework;
 using Shouldly;
 
@@ -85,37 +87,41 @@ internal sealed class ServiceDiagnosisTests
     }
 
     [Test]
-    public async Task Old_nodes_are_not_asked_and_a_failed_request_changes_nothing(
+    public async Task A_failed_request_changes_nothing(
         [Values("check", "doctor")] string command, [Values("refusal", "silence", "close", "garbage")] string fault)
     {
-        var (sample, level) = (Samples.Topology(), new FeatureLevel(FeatureLevel.ServiceReports - 1, "0.5.0"));
+        var (sample, isFaulty) = (Samples.Topology(), false);
         var refusal = new ErrorReply { Code = KvError.Unauthorized, Message = "no" };
         await using var node = new ScriptedNode().Refuse(FrameType.KeyHistory, refusal);
         var topology = sample with { Members = [.. sample.Members.Select(one => one with { Address = node.Address })] };
         var status = HealthSamples.Healthy.Members[0].Status!;
-        node.On(FrameType.Topology, _ =>
-            ScriptedReply.Of(FrameType.TopologyReply, (topology with { Level = level }).Encode));
+        node.On(FrameType.Topology, _ => ScriptedReply.Of(FrameType.TopologyReply, topology.Encode));
         node.On(FrameType.Status, _ => ScriptedReply.Of(FrameType.StatusReply, status.Encode));
         node.On(FrameType.Services, _ => fault switch
         {
+            _ when !isFaulty => ScriptedReply.Of(FrameType.ServicesReply, Reports.Reply().Encode),
             "refusal" => ScriptedReply.Of(FrameType.Error, refusal.Encode),
             "silence" => ScriptedReply.Silence,
             "close" => ScriptedReply.Close,
             _ => new ScriptedReply(FrameType.ServicesReply, [9]),
         });
-        var old = await CtlRun.AtAsync(node, command);
-        node.Received.ShouldNotContain(request => request.Type == FrameType.Services);
+        var usual = await CtlRun.AtAsync(node, command);
+        var asked = node.Received.Count(request => request.Type == FrameType.Services);
 
         // With this timeout, a command that waits for the silent node exceeds the test's limit.
-        level = new FeatureLevel(FeatureLevel.ServiceReports, "0.5.0");
+        isFaulty = true;
         await Eventually.HoldsAsync(async () =>
         {
             var run = await CtlRun.OfAsync(command, "--endpoints", node.Address, "--timeout", "10m");
-            (run.Code, run.Out, run.Error).ShouldBe((old.Code, old.Out, old.Error));
-            return node.Received.Any(request => request.Type == FrameType.Services);
+            (run.Code, run.Out, run.Error).ShouldBe((usual.Code, usual.Out, usual.Error));
+            return node.Received.Count(request => request.Type == FrameType.Services) > asked;
         });
     }
 
-    private static ReceivedReport Report(string name, ServiceState state, bool isUnsaved = false, long ageMs = 0) =>
-        new("", 0, -ageMs, new(new(1, "h", "", name, 1, 0), 1, 1, state, isUnsaved, "", []));
+    private static ReceivedReport Report(string name, ServiceState state, bool isUnsaved = false, long ageMs = 0)
+    {
+        var marks = state == ServiceState.Rejected ? ServiceMarks.HasFailed : ServiceMarks.HasPassed;
+        var report = new ServiceReport(new(1, "h", "", name, 1, 0), 0, 1, state, isUnsaved, "", []);
+        return new("", 0, -ageMs, report.Next(marks));
+    }
 }

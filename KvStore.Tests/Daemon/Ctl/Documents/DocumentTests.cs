@@ -1,5 +1,7 @@
 using System.Text;
 using System.Text.Json;
+using KvStore.Core.Health;
+using KvStore.Core.SnapshotFiles;
 using KvStore.Daemon.Ctl;
 using KvStore.Daemon.Ctl.Backup.Documents;
 using KvStore.Daemon.Ctl.Cluster.Documents;
@@ -18,10 +20,9 @@ using KvStore.Daemon.Measurement;
 using KvStore.Daemon.Reporting;
 using KvStore.Daemon.Undo;
 using KvStore.Protocol.Client;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
-using KvStore.Protocol.Snapshots;
-using KvStore.Tests.Protocol.Services;
+using KvStore.Protocol.Wire;
+using KvStore.Tests.Rollouts;
 using NUnit.Framework;
 using Shouldly;
 
@@ -171,7 +172,7 @@ public sealed class DocumentTests
         ["activity"] = () => ActivityDocument.Json(
             new([new(new(AuthorKind.Token, "shop", "10.0.0.7"), [], false, 940, 12, 3)], [new(Author.Unknown, "a/k"u8.ToArray(), false, 900, 0, 0)], [3]),
             NodeNames.Numbers),
-        ["sizes"] = () => SizesDocument.Json(SizeSurvey.RunAsync(FeatureLevel.Newest, 2, "a/"u8.ToArray(), 1, _ => Task.FromResult(
+        ["sizes"] = () => SizesDocument.Json(SizeSurvey.RunAsync(2, "a/"u8.ToArray(), 1, _ => Task.FromResult(
             new SizesReply(default, new([], 1, 3, 40), [new("a/b/"u8.ToArray(), 2, 10, 7)], [new("a/k"u8.ToArray(), 1, 3, 40)]))).Result),
         ["history-policies"] = () => PolicyDocument.Json(new([new("a/"u8.ToArray(), 20, 60_000) { CompleteMs = Samples.WallMs }], 900)),
         ["key-change"] = () => KeyChangeDocument.Json(new("a/k"u8.ToArray(), Samples.WallMs, []), new RecordedChange

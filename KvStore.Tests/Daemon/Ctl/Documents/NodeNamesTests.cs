@@ -6,7 +6,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Ctl.Documents;
 
-public sealed class NodeNamesTests
+internal sealed class NodeNamesTests
 {
     [Test]
     public void A_replaced_member_keeps_its_name_and_a_forgotten_one_takes_no_other()

@@ -1,8 +1,8 @@
+using KvStore.Core.Health;
 using KvStore.Daemon.Ctl.Diagnose.Load;
 using KvStore.Daemon.Measurement;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Client.Watching;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Tests.Daemon.Ctl.Documents;

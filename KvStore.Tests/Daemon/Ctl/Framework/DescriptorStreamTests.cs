@@ -7,7 +7,7 @@ using Shouldly;
 namespace KvStore.Tests.Daemon.Ctl.Framework;
 
 /// <summary>Standard output, with pipes and files in its place.</summary>
-public sealed class DescriptorStreamTests
+internal sealed class DescriptorStreamTests
 {
     [Test]
     public async Task Small_and_large_writes_arrive_in_order()

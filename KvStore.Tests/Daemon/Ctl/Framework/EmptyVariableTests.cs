@@ -1,6 +1,5 @@
 using KvStore.Daemon.Ctl;
 using KvStore.Daemon.Input;
-using KvStore.Protocol.Wire;
 using NUnit.Framework;
 using Shouldly;
 

@@ -6,7 +6,7 @@ using Shouldly;
 namespace KvStore.Tests.Daemon.Ctl.Framework;
 
 /// <summary>The small languages of addresses and ids.</summary>
-public sealed class ParameterTests
+internal sealed class ParameterTests
 {
     [TestCase("127.0.0.1:7400", 1)]
     [TestCase("a:1,b:2, c.example.org:65535", 3)]

@@ -1,7 +1,7 @@
 using System.Text.RegularExpressions;
 using KvStore.Protocol.Messages;
 using KvStore.Tests.Daemon.Ctl.History;
-using KvStore.Tests.Protocol.Snapshots;
+using KvStore.Tests.SnapshotFiles;
 using KvStore.Tests.Tidy;
 using NUnit.Framework;
 using Shouldly;
@@ -91,7 +91,7 @@ internal sealed partial class QuestionTests
         await File.WriteAllTextAsync($"{scene.Folder}/env", "a=1");
         await File.WriteAllTextAsync($"{scene.Folder}/batch", """{"op":"delete","key":"shop/a"}""");
         await File.WriteAllTextAsync($"{scene.Folder}/large", $$"""{"key":"shop/a","value":"new {{s_large}}"}""");
-        await File.WriteAllBytesAsync($"{scene.Folder}/snapshot", SnapshotFiles.Link(1, 0, 1_000, ("shop/b", "1")));
+        await File.WriteAllBytesAsync($"{scene.Folder}/snapshot", SampleSnapshots.Link(1, 0, 1_000, ("shop/b", "1")));
         scene.Gateway.Answer = "";
         var words = line.Replace("DIR", scene.Folder, StringComparison.Ordinal).Split(' ');
         var run = await scene.Gateway.RunAsync(isTerminal: true, words);

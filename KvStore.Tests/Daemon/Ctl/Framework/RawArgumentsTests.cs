@@ -6,7 +6,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Ctl.Framework;
 
-public sealed class RawArgumentsTests
+internal sealed class RawArgumentsTests
 {
     [Test]
     public void Any_bytes_survive_the_string_form() =>

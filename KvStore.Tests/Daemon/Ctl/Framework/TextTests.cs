@@ -6,7 +6,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Ctl.Framework;
 
-public sealed class TextTests
+internal sealed class TextTests
 {
     [Test]
     public void Tables_align_their_columns()

@@ -4,7 +4,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Ctl.Framework;
 
-public sealed class ThroughputTests
+internal sealed class ThroughputTests
 {
     [Test]
     public void The_last_ten_seconds_count()

@@ -5,7 +5,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Ctl.Framework;
 
-public sealed class ValueSourceTests
+internal sealed class ValueSourceTests
 {
     [Test]
     public async Task A_plain_word_is_the_value() => (await ReadAsync("v")).ShouldBe("v"u8.ToArray());

@@ -17,16 +17,6 @@ internal sealed class HistoryRefusalTests
         Changes = [new HistoryChange("{etcd}a"u8.ToArray(), new HistoryRecord(Samples.Revision, 0, 5, 0, 0, null), null, ByLease: true)],
     };
 
-    [Test]
-    public async Task An_older_node_is_named_as_the_cause([Values("get {etcd}a --at 5", "watch {etcd} --from 5")] string line, [Values] bool isLevelOld)
-    {
-        await using var node = At(isLevelOld ? FeatureLevel.First : FeatureLevel.Newest)
-            .Refuse(FrameType.History, ErrorReply.Refusal(KvError.InvalidRequest, "this node answers no frame of type 14", isWrite: false));
-        var run = await CtlRun.AtAsync(node, line.Split(' '));
-        (run.Code, run.Out).ShouldBe((ExitCode.Refused, ""));
-        run.Error.ShouldContain("upgrade all nodes");
-    }
-
     [TestCase(200_000, 100_001, "revision 6 has been compacted: the oldest etcd revision is 100001")]
     [TestCase(3, 0, "gone back from etcd revision 5 to 3")]
     public async Task A_watch_ends_instead_of_leaving_a_gap(long current, long oldest, string cause)

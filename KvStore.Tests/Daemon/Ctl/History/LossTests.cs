@@ -1,8 +1,8 @@
 using KvStore.Daemon.Ctl.Data.Input;
 using KvStore.Daemon.Ctl.Framework.Output;
 using KvStore.Protocol.Messages;
-using KvStore.Tests.Protocol.Snapshots;
 using KvStore.Tests.Simulation;
+using KvStore.Tests.SnapshotFiles;
 using NUnit.Framework;
 using Shouldly;
 
@@ -219,7 +219,7 @@ internal sealed class LossTests
         scene.Put("source/a", "1");
         File.WriteAllText($"{scene.Folder}/env", "a=1");
         File.WriteAllText($"{scene.Folder}/records", """{"key":"shop/a","value":"1"}""");
-        File.WriteAllBytes($"{scene.Folder}/snapshot", SnapshotFiles.Link(1, 0, 1_000, ("shop/a", "1")));
+        File.WriteAllBytes($"{scene.Folder}/snapshot", SampleSnapshots.Link(1, 0, 1_000, ("shop/a", "1")));
         scene.Gateway.Answer = "";
         return scene;
     }

@@ -139,14 +139,12 @@ internal sealed class ManualHistoryTests
 
     [Test]
     [Slow]
-    public async Task An_ordinary_policy_wins_and_its_end_deletes_its_past_values([Values(4, 5)] byte level)
+    public async Task An_ordinary_policy_wins_and_its_end_deletes_its_past_values()
     {
-        await using var scene = UndoScene.Manual(SimCluster.SmallOptions with { FeatureLevel = level });
+        await using var scene = UndoScene.Manual();
         await scene.RunAsync("put", "shop/k", "one");
         await scene.RunAsync("put", "shop/k", "two");
-        (await scene.RunAsync("history", "enable", "shop/")).Error
-            .ShouldMatch(level == 4 ? "deletes past values, such as those of 'shop/k'.*finalize-upgrade" : "^$");
-        await scene.RunAsync("history", "enable", "shop/", "--yes");
+        (await scene.RunAsync("history", "enable", "shop/")).Error.ShouldBeEmpty();
         scene.Put("shop/k", "three");
         (await scene.RunAsync("rollback", "shop/k")).Code.ShouldBe(0);
         scene.ValueOf("shop/k").ShouldBe("two");

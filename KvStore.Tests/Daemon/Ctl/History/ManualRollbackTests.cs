@@ -60,9 +60,9 @@ internal sealed class ManualRollbackTests
     }
 
     [Test]
-    public async Task An_expiry_hides_no_gap_from_a_read([Values(4, 5)] byte level)
+    public async Task An_expiry_hides_no_gap_from_a_read()
     {
-        await using var scene = UndoScene.Manual(SimCluster.SmallOptions with { FeatureLevel = level });
+        await using var scene = UndoScene.Manual();
         await scene.RunAsync("put", "k", "first", "--ttl", "3s");
         scene.Put("k", "program");
         var time = scene.Mark();

@@ -41,16 +41,6 @@ internal sealed class RollbackTimeTests
     }
 
     [Test]
-    public async Task Before_the_upgrade_is_final_a_rollback_after_a_jump_is_refused()
-    {
-        await using var scene = new UndoScene(options: SimCluster.SmallOptions with { FeatureLevel = 3 });
-        var time = GoodChangesThenMistake(scene, UndoScene.HourMs);
-        foreach (var to in (string[])[time, "400ms"])
-            (await scene.RunAsync("rollback", "--prefix", "{shop}/", "--to", to)).Error.ShouldContain("the clocks have jumped");
-        s_keys.Select(scene.ValueOf).ShouldBe(["mistake", "paid", "1"]);
-    }
-
-    [Test]
     public async Task A_time_within_a_jump_is_refused_also_after_the_clocks_have_caught_up()
     {
         await using var scene = new UndoScene();
@@ -180,9 +170,9 @@ internal sealed class RollbackTimeTests
     }
 
     [Test]
-    public async Task A_fast_write_counts_from_its_acknowledgement_and_not_from_its_merge([Values(3, 4)] byte level)
+    public async Task A_fast_write_counts_from_its_acknowledgement_and_not_from_its_merge()
     {
-        await using var scene = new UndoScene(options: SimCluster.SmallOptions with { FeatureLevel = level });
+        await using var scene = new UndoScene();
         var (before, between) = (scene.Mark(), "");
         scene.MergeLate("{shop}/order", "paid", () => between = scene.Mark());
 

@@ -1,7 +1,7 @@
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
-using KvStore.Tests.Protocol.Snapshots;
 using KvStore.Tests.Simulation;
+using KvStore.Tests.SnapshotFiles;
 using NUnit.Framework;
 using Shouldly;
 
@@ -12,9 +12,9 @@ namespace KvStore.Tests.Daemon.Ctl.History;
 internal sealed class UndoByIdTests
 {
     [Test]
-    public async Task It_reverts_one_command_can_be_repeated_and_has_an_undo_itself([Values(4, 5)] byte level)
+    public async Task It_reverts_one_command_can_be_repeated_and_has_an_undo_itself()
     {
-        await using var scene = UndoScene.Manual(SimCluster.SmallOptions with { FeatureLevel = level });
+        await using var scene = UndoScene.Manual();
         foreach (var name in "ab") scene.Put($"shop/{name}", "old", ttlMs: UndoScene.HourMs);
         scene.Lock("shop/lock");
         var expiry = scene.Read("shop/a").ExpiresAtMs;
@@ -159,7 +159,7 @@ internal sealed class UndoByIdTests
         if (source == "restore")
         {
             var path = Path.Combine(scene.Folder, "snapshot");
-            File.WriteAllBytes(path, SnapshotFiles.Link(1, 0, 1_000, ("shop/a", value)));
+            File.WriteAllBytes(path, SampleSnapshots.Link(1, 0, 1_000, ("shop/a", value)));
             return ["snapshot", "restore", path, "--prefix", "shop/", "--overwrite"];
         }
 

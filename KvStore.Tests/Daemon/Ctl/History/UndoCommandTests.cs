@@ -1,7 +1,7 @@
 using System.Text;
 using KvStore.Core.Node.Runtime;
 using KvStore.Protocol.Messages;
-using KvStore.Tests.Protocol.Snapshots;
+using KvStore.Tests.SnapshotFiles;
 using NUnit.Framework;
 using Shouldly;
 
@@ -34,7 +34,7 @@ internal sealed class UndoCommandTests
     {
         await using var scene = new UndoScene();
         var path = Path.Combine(scene.Folder, "snapshot");
-        await File.WriteAllBytesAsync(path, SnapshotFiles.Write([[SnapshotFiles.Records(("k/"u8.ToArray(), [1], 1, scene.LogMs - 1))]]));
+        await File.WriteAllBytesAsync(path, SampleSnapshots.Write([[SampleSnapshots.Records(("k/"u8.ToArray(), [1], 1, scene.LogMs - 1))]]));
         scene.Put("k/", "live");
 
         var run = await scene.RunAsync("snapshot", "restore", path, option, "k/", "--overwrite");
@@ -48,7 +48,7 @@ internal sealed class UndoCommandTests
         await using var scene = UndoScene.Manual();
         foreach (var key in (string[])["shop/a", "shop/b", "shop/junk"]) scene.Put(key, "wrong");
         var path = Path.Combine(scene.Folder, "snapshot");
-        await File.WriteAllBytesAsync(path, SnapshotFiles.Link(1, 0, 1_000, ("shop/a", "saved"), ("shop/b", "saved")));
+        await File.WriteAllBytesAsync(path, SampleSnapshots.Link(1, 0, 1_000, ("shop/a", "saved"), ("shop/b", "saved")));
         scene.Gateway.Meanwhile = () => Array.ForEach(["shop/b", "shop/order"], key => scene.Put(key, "paid"));
 
         var run = await scene.Gateway.RunAsync(isTerminal: true, "snapshot", "restore", path, "--prefix", "shop/", "--overwrite");
@@ -62,7 +62,7 @@ internal sealed class UndoCommandTests
     [Slow]
     public async Task A_history_keeps_all_large_values_that_a_command_removes([Values("delete", "sync", "import")] string command)
     {
-        await using var scene = new UndoScene(prefix: "", options: new NodeOptions { Shards = 1, FeatureLevel = 3 });
+        await using var scene = new UndoScene(prefix: "", options: new NodeOptions { Shards = 1 });
         var value = new string('v', 250_000);
         var keys = Enumerable.Range(0, 140).Select(n => $"{{shop}}/doc{n}").ToList();
         foreach (var some in keys.Chunk(20)) scene.Write([.. some.Select(key => WriteOperation.Put(key, value))]);
@@ -85,8 +85,8 @@ internal sealed class UndoCommandTests
     [Slow]
     public async Task One_write_above_the_limit_of_a_history_is_named_as_the_cause()
     {
-        await using var scene = new UndoScene(prefix: "", options: new NodeOptions { Shards = 1, FeatureLevel = 3 });
-        var keys = Enumerable.Range(0, 140).Select(n => $"{{shop}}/doc{n}").ToList();
+        await using var scene = new UndoScene(prefix: "", options: new NodeOptions { Shards = 1 });
+        var keys = Enumerable.Range(0, 280).Select(n => $"{{shop}}/doc{n}").ToList();
         foreach (var some in keys.Chunk(20)) scene.Write([.. some.Select(key => WriteOperation.Put(key, new string('v', 250_000)))]);
         scene.Enable("{shop}/");
         var time = scene.Mark();

@@ -29,13 +29,6 @@ internal sealed class UndoOfBatchTests
     }
 
     [Test]
-    public async Task Feature_level_5_stores_the_count_of_the_client()
-    {
-        await using var scene = UndoScene.Manual(SimCluster.SmallOptions with { FeatureLevel = 5 });
-        (await scene.RunAsync("undo", await BatchAsync(scene))).Error.ShouldContain("found 2 of 3 keys");
-    }
-
-    [Test]
     public async Task A_batch_that_is_sent_again_stays_one_command()
     {
         await using var scene = UndoScene.Manual();

@@ -2,7 +2,7 @@ using System.Text;
 using System.Text.Json;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Messages;
-using KvStore.Tests.Protocol.Snapshots;
+using KvStore.Tests.SnapshotFiles;
 using Shouldly;
 
 namespace KvStore.Tests.Daemon.Ctl.History;
@@ -164,7 +164,7 @@ internal sealed class UndoRun(UndoScene scene, string prefix, Random random, Act
         {
             case "restore":
                 var saved = records.Select(pair => (Utf8(pair.Key), Utf8(pair.Value.Value), 1UL, pair.Value.ExpiresAtMs ?? 0));
-                File.WriteAllBytes(path, SnapshotFiles.Write(records.Count == 0 ? [[]] : [[SnapshotFiles.Records([.. saved])]]));
+                File.WriteAllBytes(path, SampleSnapshots.Write(records.Count == 0 ? [[]] : [[SampleSnapshots.Records([.. saved])]]));
                 return ["snapshot", "restore", path, "--prefix", prefix, "--overwrite"];
             case "sync":
                 Directory.CreateDirectory(path);

@@ -1,7 +1,7 @@
 using System.Text;
 using KvStore.Daemon.Ctl.Services.Turns;
 using KvStore.Daemon.Input;
-using KvStore.Tests.Protocol.Services;
+using KvStore.Tests.Rollouts;
 using NUnit.Framework;
 using Shouldly;
 

@@ -4,7 +4,7 @@ using Shouldly;
 namespace KvStore.Tests.Daemon.Ctl.Services;
 
 /// <summary>Mistakes in the commands that run a child show before kvctl connects or waits.</summary>
-public sealed class ServiceCommandLineTests
+internal sealed class ServiceCommandLineTests
 {
     [TestCase("lock k", 2, "'lock' needs -- CMD")]
     [TestCase("lock k --", 2, "a command must follow --")]

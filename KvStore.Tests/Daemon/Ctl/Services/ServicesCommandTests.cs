@@ -1,3 +1,4 @@
+using KvStore.Core.Rollouts;
 using KvStore.Daemon.Ctl;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
@@ -5,7 +6,7 @@ using KvStore.Protocol.Messages;
 using KvStore.Protocol.Services;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Daemon.Ctl.Documents;
-using KvStore.Tests.Protocol.Services;
+using KvStore.Tests.Rollouts;
 using KvStore.Tests.Simulation;
 using NUnit.Framework;
 using Shouldly;
@@ -24,9 +25,9 @@ internal sealed class ServicesCommandTests
         await ExpectAsync(ExitCode.Partial, "no running service reports for 'a/'");
 
         // A watch of kvctl may leave a poll behind, which lets the simulated time pass. So the service keeps reporting.
-        var sequence = 0UL;
+        var repeated = Reports.Of(1, "a/");
         BeforeEachQuery(() =>
-            cluster.Send(2, FrameType.ServiceReport, (Reports.Of(1, "a/") with { Sequence = ++sequence }).Encode));
+            cluster.Send(2, FrameType.ServiceReport, (repeated = repeated.Next(repeated.Marks)).Encode));
         await ExpectAsync(ExitCode.Done, "shop.service  host1  current");
         await ExpectAsync(ExitCode.Done, "1 service has reported the current values within the last");
         await ExpectAsync(ExitCode.Partial, "--min asks for 2", "--min", "2");
@@ -62,26 +63,6 @@ internal sealed class ServicesCommandTests
         var verdict = new RolloutJudge(new([])).Judge(ServicesReply.Merge([Reports.Reply(Reports.Of(1, "a/")), stopped]));
         verdict.IsConfirmed.ShouldBeTrue();
         new ServicesDocument(verdict, NodeNames.Numbers).Text().ShouldContain("Warning: 1 service has stopped");
-    }
-
-    [Test]
-    [Slow]
-    public async Task Older_nodes_end_a_wait_and_get_no_frame_that_they_do_not_know()
-    {
-        await using var node = new ScriptedNode();
-        var (sample, unknown) = (Samples.Topology(), 0);
-        var members = sample.Members.Select(member => member with { Address = node.Address });
-        var topology = sample with { Members = [.. members], Level = FeatureLevel.Of(5) };
-        node.On(FrameType.Topology, _ => ScriptedReply.Of(FrameType.TopologyReply, topology.Encode));
-        foreach (var type in (FrameType[])[FrameType.Services, FrameType.ServiceReport])
-            node.On(type, _ => new ScriptedReply(type + 1, [(byte)Interlocked.Increment(ref unknown)]));
-
-        var run = await CtlRun.AtAsync(node, "services", "--wait", "1h");
-        run.Out.ShouldContain("need release 0.6 on all nodes");
-        run.Code.ShouldBe(ExitCode.Partial);
-        var reporter = new ServiceReporter(stop => KvClient.ConnectAsync(node.Address, stop), "shop", [Reports.Source("a/")]);
-        await reporter.EndAsync(ServiceState.Stopped);
-        unknown.ShouldBe(0);
     }
 
     [Test]

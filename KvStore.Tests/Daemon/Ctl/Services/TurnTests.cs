@@ -1,8 +1,7 @@
 using KvStore.Daemon.Ctl.Services.Turns;
 using KvStore.Daemon.Ctl.Shared.Rollouts;
-using KvStore.Protocol.Messages;
 using KvStore.Protocol.Services;
-using KvStore.Tests.Protocol.Services;
+using KvStore.Tests.Rollouts;
 using NUnit.Framework;
 using Shouldly;
 

@@ -2,7 +2,7 @@ using KvStore.Daemon.Ctl.Framework.Children;
 using KvStore.Daemon.Ctl.Services.Exec;
 using KvStore.Daemon.Ctl.Services.Turns;
 using KvStore.Protocol.Services;
-using KvStore.Tests.Protocol.Services;
+using KvStore.Tests.Rollouts;
 using NUnit.Framework;
 using Shouldly;
 

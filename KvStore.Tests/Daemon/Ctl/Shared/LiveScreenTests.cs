@@ -4,7 +4,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Ctl.Shared;
 
-public sealed class LiveScreenTests
+internal sealed class LiveScreenTests
 {
     [TestCase("one\ntwo\n", 80, 24, "\e[Hone\e[K\r\ntwo\e[K\e[J")]
     [TestCase("one\ntwo\n", 2, 2, "\e[Hon\e[K\r\ntw\e[K\e[J")]

@@ -5,7 +5,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Ctl.Shared;
 
-public sealed class TrafficRatesTests
+internal sealed class TrafficRatesTests
 {
     private static readonly StatusReply s_before = new() { State = NodeState.Up, BootId = 1, UptimeMs = 5_000, Counts = new RequestCounts(100, 10, 1) };
 

@@ -6,7 +6,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Protocol.Client.Watching;
 
-public sealed class WatchRefusalTests
+internal sealed class WatchRefusalTests
 {
     [TestCase(KvError.Unreachable, 0, 4_000)]
     [TestCase(KvError.Unavailable, 10_000, 14_000)]

@@ -1,3 +1,4 @@
+using KvStore.Core.Rollouts;
 using KvStore.Daemon.Ctl.Data.Deploys;
 using KvStore.Protocol.Services;
 using Shouldly;

@@ -1,4 +1,4 @@
-using KvStore.Protocol.Services;
+using KvStore.Core.Rollouts;
 using Shouldly;
 
 namespace KvStore.Tests.Daemon.Ctl.Services.Fleet;
