@@ -14,6 +14,9 @@ internal static class ClusterMethods
     /// <summary>The release whose behaviour the listener follows. Clients choose paths and features by it.</summary>
     private const string Version = "3.5.24";
 
+    /// <summary>It also stands for an unknown size, because etcdctl 3.6 and 3.7 divide by the size.</summary>
+    private const long MinSize = 1;
+
     private static readonly TimeSpan s_statusTimeout = TimeSpan.FromSeconds(1);
 
     public static HttpResponse VersionPage { get; } = Json($$"""{"etcdserver":"{{Version}}","etcdcluster":"3.5.0"}""");
@@ -29,6 +32,8 @@ internal static class ClusterMethods
         {
             Header = node.Header(term: status.RaftTerm),
             Version = Version,
+            DbSize = MinSize,
+            DbSizeInUse = MinSize,
             Leader = status.Leader,
             RaftTerm = status.RaftTerm,
             Errors = { status.Errors },
@@ -49,6 +54,7 @@ internal static class ClusterMethods
             status = new StatusResponse { Header = node.Header(), Errors = { (isOwn ? failure : EtcdException.NoLeader).Message } };
         }
 
+        status.DbSize = Math.Max(MinSize, status.DbSize);
         (status.Version, status.DbSizeInUse) = (Version, status.DbSize);
         return status;
     }

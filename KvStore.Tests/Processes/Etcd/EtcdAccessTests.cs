@@ -180,7 +180,7 @@ internal sealed class EtcdAccessTests
         using var etcd = _cluster.Etcd();
         var status = await StatusAsync(etcd);
         status.Leader.ShouldNotBe(0UL);
-        (status.Version, status.DbSize, status.RaftIndex, status.Header.Revision).ShouldBe(("3.5.24", 0, 0UL, 0));
+        (status.Version, status.DbSize, status.RaftIndex, status.Header.Revision).ShouldBe(("3.5.24", 1, 0UL, 0));
         (await StatusAsync(_mine)).Header.Revision.ShouldBeGreaterThan(_past);
         etcd.Token = "mine.AAAA";
         (await RefusalOf(StatusAsync(etcd))).ShouldEndWith("invalid auth token");

@@ -56,6 +56,7 @@ internal sealed class EtcdFaultTests
         foreach (var refusal in await Task.WhenAll(RefusalOf(etcd.GetAsync("k")), RefusalOf(etcd.PutAsync("k", "2"))))
             refusal.ShouldBe("Unavailable: etcdserver: no leader");
         (await etcd.SendAsync(new RangeRequest(Range("k")) { Serializable = true })).Kvs.Single().Value.ShouldBe(Bytes("1"));
+        (await etcd.CallAsync<StatusResponse>("Maintenance/Status", new EmptyRequest())).DbSize.ShouldBe(1);
         (await http.SendAsync("GET /health")).Expect(503);
         (await http.SendAsync("GET /health?exclude=NOSPACE&serializable=true")).Expect(200);
         (await http.SendAsync("GET /readyz")).Expect(503).Text.ShouldContain("[-]linearizable_read failed: etcdserver: no leader");
