@@ -37,12 +37,13 @@ internal sealed class ClientMemory(long sharedBytes = ClientMemory.SharedBytes)
         private readonly Lock _gate = new();
         private readonly ClientMemory _memory;
         private readonly ulong _host;
+        private readonly long _maxBytes;
         private long _kept;
         private long _shared;
 
-        public Account(ClientMemory memory, ulong host)
+        public Account(ClientMemory memory, ulong host, long maxBytes = Limits.ConnectionBytes)
         {
-            (_memory, _host) = (memory, host);
+            (_memory, _host, _maxBytes) = (memory, host, maxBytes);
             Interlocked.Increment(ref memory._connections);
         }
 
@@ -58,13 +59,17 @@ internal sealed class ClientMemory(long sharedBytes = ClientMemory.SharedBytes)
         public long ResponseCapacityBytes =>
             CapacityWith(Math.Clamp(_memory._halfBytes - _memory._shared.TakenBy(_host), 0, _memory._shared.CapacityOf(_host)));
 
+        /// <summary>Whether the connection holds much, and can reserve less than a sixteenth more.</summary>
+        public bool IsNearlyFull =>
+            Volatile.Read(ref _kept) / 16 is > MaxOwnBytes and var spare && CapacityBytes < spare;
+
         /// <summary>Reserves memory. False if that would exceed a limit; then nothing is reserved.</summary>
         public bool TryKeep(long bytes)
         {
             lock (_gate)
             {
                 var missing = InSteps(_kept + bytes - _memory.Own) - _shared;
-                if (_kept + bytes > Limits.ConnectionBytes || (missing > 0 && !_memory._shared.TryTake(_host, missing))) return false;
+                if (_kept + bytes > _maxBytes || (missing > 0 && !_memory._shared.TryTake(_host, missing))) return false;
                 _shared += Math.Max(0, missing);
                 _kept += bytes;
                 return true;
@@ -87,7 +92,7 @@ internal sealed class ClientMemory(long sharedBytes = ClientMemory.SharedBytes)
 
         private long CapacityWith(long poolBytes)
         {
-            lock (_gate) return Math.Min(Limits.ConnectionBytes, _memory.Own + _shared + poolBytes) - _kept - (2 * StepBytes);
+            lock (_gate) return Math.Min(_maxBytes, _memory.Own + _shared + poolBytes) - _kept - (2 * StepBytes);
         }
     }
 

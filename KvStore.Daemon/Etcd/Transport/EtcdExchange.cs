@@ -26,8 +26,6 @@ internal abstract class EtcdExchange(HttpExchange http, IMessageFraming framing)
     /// <summary>The memory of the call. What is left of it is released when the call ends.</summary>
     public MemoryReservation Reservation { get; } = new(http.Feature<EtcdConnection>().Memory);
 
-    public RequestWindow Window { get; } = new(http);
-
     /// <summary>The session token. etcd reads only the first, and Python's etcd3 sends it twice.</summary>
     public string? Token =>
         http.FirstOf("token") ?? http.FirstOf("Authorization") ?? http.FirstOf("Grpc-Metadata-token");
@@ -51,9 +49,6 @@ internal abstract class EtcdExchange(HttpExchange http, IMessageFraming framing)
     /// <summary>Whether the method's response is a stream of messages.</summary>
     public bool IsStream { get; set; }
 
-    /// <inheritdoc cref="EtcdMethod.IsLong"/>
-    public bool IsLong { get; set; }
-
     public bool IsCancelled => http.Feature<IHttpRequestLifetimeFeature>().RequestAborted.IsCancellationRequested;
 
     /// <summary>Whether the call may have had an effect. Its failure must then say "outcome unknown", and not "refused".</summary>
@@ -67,6 +62,9 @@ internal abstract class EtcdExchange(HttpExchange http, IMessageFraming framing)
 
     /// <summary>The flow of its writes. Null unless <see cref="EtcdMethod.MayBeShed"/>.</summary>
     public WriteFlow? Flow { get; set; }
+
+    /// <summary>Writes leave some memory to renewals, deletions, reads, and the writes that are in progress.</summary>
+    public bool MayTakeMemory => Flow is not { TakesSpace: true } || !Connection.Memory.IsNearlyFull;
 
     /// <summary>Whether the node has refused the call for overload, and so has counted it.</summary>
     public bool WasRefusedByNode { get; set; }
@@ -143,11 +141,7 @@ internal abstract class EtcdExchange(HttpExchange http, IMessageFraming framing)
         if ((await flush).IsCompleted) throw new OperationCanceledException();
     }
 
-    public void Dispose()
-    {
-        Reservation.ReleaseAll();
-        Window.Dispose();
-    }
+    public void Dispose() => Reservation.ReleaseAll();
 
     protected async ValueTask SendAsync(ReadOnlyMemory<byte> bytes)
     {
@@ -175,10 +169,8 @@ internal abstract class EtcdExchange(HttpExchange http, IMessageFraming framing)
             foreach (var segment in received)
             {
                 var length = framing.Take(segment.Span, out var isComplete);
-                Window.OnMessage(message.Length + length + framing.MissingBytes);
-                if (!Reservation.TryAdd(ReservationFor(message.Length + length) - ReservationFor(message.Length))) throw EtcdException.TooManyRequests;
-                if (message.Length == 0 && length > 0 && !IsLong)
-                    Connection.Calls.OnRequest(length + framing.MissingBytes, Connection.NowNs);
+                var more = ReservationFor(message.Length + length) - ReservationFor(message.Length);
+                if ((more > 0 && !MayTakeMemory) || !Reservation.TryAdd(more)) throw EtcdException.TooManyRequests;
                 message.Write(segment.Span[..length]);
                 if (isComplete) return true;
             }

@@ -50,25 +50,27 @@ internal sealed class GrpcExchange : EtcdExchange
     /// </summary>
     private async ValueTask SkipRequestAsync()
     {
+        Connection.CountFailedCall(1);
         try
         {
             var hasRead = Http.Body.TryRead(out var read);
-            var skipped = read.Buffer.Length;
             if (hasRead) Http.Body.AdvanceTo(read.Buffer.End);
             if (read.IsCompleted) return;
             using var end = CancellationTokenSource.CreateLinkedTokenSource(Connection.Closing);
             end.CancelAfter(Limits.StalledConnectionMs);
             while (!read.IsCompleted)
             {
-                Window.OnSkipped(skipped);
                 read = await Http.Body.ReadAsync(end.Token);
-                skipped += read.Buffer.Length;
                 Http.Body.AdvanceTo(read.Buffer.End);
             }
         }
         catch (Exception cause) when (cause is OperationCanceledException or IOException)
         {
             // The client has left or stalls, or the node ends the connection.
+        }
+        finally
+        {
+            Connection.CountFailedCall(-1);
         }
     }
 

@@ -17,8 +17,6 @@ internal sealed class GrpcFraming : IMessageFraming
 
     public bool IsBetweenMessages => _headRead == 0;
 
-    public long MissingBytes => _headRead == HeadBytes ? _left : 0;
-
     public int Take(ReadOnlySpan<byte> next, out bool isComplete)
     {
         var taken = 0;

@@ -123,8 +123,6 @@ internal sealed class HttpAcceptor : IDisposable
             using var connection = _service.Connect(new AcceptedConnection(plain, new HttpConnection(link, local), remote, isTls, _limits, certificate));
             if (server == _http2) _limits.Handshakes.KeepIdle(plain, connection);
             else await RequestHead.CorrectAsync(link.Input, MaxCorrectedHeadBytes, RequestHead.TryAllowMissingLength);
-            if (server == _http2)
-                connection.Http.Transport = new Http2Transport(connection.Http, connection.MaxStreams);
             await server.ServeAsync(connection.Http);
         }
         catch (Exception e)

@@ -1,6 +1,8 @@
 using System.Buffers.Binary;
 using Google.Protobuf;
 using KvStore.Core.Node.Etcd.Messages;
+using KvStore.Core.Node.Runtime;
+using KvStore.Daemon.Etcd;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Processes.Etcd;
@@ -12,6 +14,9 @@ namespace KvStore.Tests.Daemon.Listeners;
 
 internal sealed class EtcdRefusalTests
 {
+    /// <summary>The small puts that an idle listener begins at once.</summary>
+    private const int AdmittedPuts = 128;
+
     [TestCase(5, true)]
     [TestCase(6, false)]
     public async Task The_listener_repeats_a_refused_put_only_during_an_upgrade(byte level, bool isRepeated)
@@ -26,51 +31,81 @@ internal sealed class EtcdRefusalTests
         (await put, listener.Writes.Count).ShouldBe((isRepeated, 0));
     }
 
+    /// <summary>grpc-js ends its connection if over 5,000 calls wait for a limit of streams.</summary>
     [Test]
-    public async Task A_burst_waits_in_the_client_and_is_served_whole()
+    public async Task A_burst_waits_in_the_node_and_is_served_whole()
     {
-        // The connection's memory has room for about 6,000 calls.
-        const int Puts = 8_000;
+        const int Puts = 10_000;
         using var listener = new StubEtcdListener(level: 6);
         using var shop = await listener.LogInAsync("shop");
-        var puts = Task.WhenAll(Enumerable.Range(0, Puts).Select(_ => shop.SendAsync(EtcdClient.Put("k"))));
+        using var client = new Client(listener.Port);
+        client.MaxStreams.ShouldBeGreaterThan(Puts);
+        for (var i = 0; i < Puts; i++) client.Send(HeadersOf("KV/Put", shop.Token!));
+        client.Ping();
 
-        for (var i = 0; i < Puts; i++) listener.NextWrite().Reply(FrameType.EtcdWriteReply, [0]);
+        // The time of a write at the primary begins with its admission.
+        listener.Skip(8_000_000_000);
+        for (var i = 1; i < Puts; i++) listener.NextWrite().Reply(FrameType.EtcdWriteReply, [0]);
 
-        await puts;
+        listener.NextWrite().DeadlineNs.ShouldBeGreaterThan(listener.BootTimeNs);
         listener.Host.Notes.ShouldBeEmpty();
     }
 
     [Test]
-    public async Task Large_requests_wait_in_the_client_although_its_limit_of_streams_is_high()
+    public async Task A_burst_beyond_the_memory_leaves_room_for_other_calls()
     {
-        const int Streams = 150, Bytes = 1_000_000;
         using var listener = new StubEtcdListener(level: 6);
         using var shop = await listener.LogInAsync("shop");
         using var client = new Client(listener.Port);
-        byte[] head = [0, 0, .. BitConverter.GetBytes(Bytes).Take(3).Reverse()];
-        for (var stream = 1; stream < 2 * Streams; stream += 2)
+        for (var i = 0; i < 17_000; i++) client.Send(HeadersOf("KV/Put", shop.Token!));
+        client.Ping();
+        Eventually.Holds(() => listener.Host.Notes.Count, count => count > 1_000);
+        listener.Host.Notes.ShouldAllBe(note => note == OverloadCause.Memory.Name);
+
+        for (var i = 0; i < 50; i++)
         {
-            client.Raw.Send(Headers, EndHeaders, stream, HeadersOf("KV/Put", shop.Token!));
-            client.Raw.Send(Data, 0, stream, head);
+            client.Send(HeadersOf("KV/DeleteRange", shop.Token!), EtcdClient.Delete("k"));
+            client.Send(HeadersOf("Lease/LeaseKeepAlive", shop.Token!), new LeaseId { ID = 1 });
         }
 
-        const int Fitting = (32 << 20) / Bytes;
-        while (client.Opened.Count < Fitting) client.Read();
-        client.Ping();
-        client.Opened.Count.ShouldBe(Fitting);
+        Eventually.Holds(() => listener.Writes.Count, count => count == AdmittedPuts + 100);
+    }
 
-        client.Raw.Send(Reset, 0, client.Opened[0], [0, 0, 0, 8]);
-        while (client.Opened.Count == Fitting) client.Read();
-        client.Ping();
-        client.Opened.Distinct().Count().ShouldBe(Fitting + 1);
+    [Test]
+    public async Task The_first_call_of_a_connection_may_be_large()
+    {
+        using var listener = new StubEtcdListener(level: 6);
+        using var shop = await listener.LogInAsync("shop");
+        for (var i = 0; i < 300; i++)
+        {
+            using var etcd = new EtcdClient($"http://127.0.0.1:{listener.Port}") { Token = shop.Token };
+            var put = etcd.SendAsync(EtcdClient.Put("k", new string('v', 75_000)));
+            listener.NextWrite().Reply(FrameType.EtcdWriteReply, [0]);
+            (await EtcdClient.SucceedsAsync(put)).ShouldBeTrue();
+        }
+    }
+
+    [Test]
+    public async Task Too_many_failed_calls_with_unfinished_requests_close_only_a_connection_that_has_many()
+    {
+        using var listener = new StubEtcdListener(level: 6);
+        using var shop = await listener.LogInAsync("shop");
+        using Client first = new(listener.Port), second = new(listener.Port), light = new(listener.Port);
+        var headers = HeadersOf("KV/Put", shop.Token!);
+
+        first.BeginTooLarge(headers, EtcdConnection.MaxStreams - 64).ShouldBeTrue();
+        light.BeginTooLarge(headers, 64).ShouldBeTrue();
+        second.BeginTooLarge(headers, 1_000);
+
+        Eventually.Holds(() => first.IsOpen() && second.IsOpen(), areOpen => !areOpen);
+        light.IsOpen().ShouldBeTrue();
     }
 
     [TestCase(61_000)]
     [TestCase(65_530)]
     [TestCase(131_072)]
     [TestCase(1_400_000)]
-    public async Task A_request_above_the_first_window_is_served_or_refused_at_once(int bytes)
+    public async Task A_large_request_is_served_or_refused_at_once(int bytes)
     {
         using var listener = new StubEtcdListener(level: 6);
         using var shop = await listener.LogInAsync("shop");
@@ -85,47 +120,19 @@ internal sealed class EtcdRefusalTests
     }
 
     [Test]
-    public void The_first_settings_leave_room_for_the_watches_of_grpc_core()
-    {
-        using var listener = new StubEtcdListener(level: 6);
-        using var client = new Client(listener.Port, 0xfe, 0x03, 0, 0, 0, 1);
-        client.MaxStreams.ShouldBe(1_024);
-    }
-
-    [Test]
     public async Task Pings_and_renewals_pass_the_writes_that_wait()
     {
         using var listener = new StubEtcdListener(level: 6);
         using var shop = await listener.LogInAsync("shop");
         using var client = new Client(listener.Port);
         for (var i = 0; i < 3_000; i++) client.Send(HeadersOf("KV/Put", shop.Token!));
-        Eventually.Holds(() => listener.Writes.Count, count => count > 1_000);
+        Eventually.Holds(() => listener.Writes.Count, count => count == AdmittedPuts);
         client.Ping();
-        var admitted = listener.Writes.Count;
 
         client.Send(HeadersOf("Lease/LeaseKeepAlive", shop.Token!), new LeaseId { ID = 1 });
 
-        Eventually.Holds(() => listener.Writes.Count, count => count > admitted);
+        Eventually.Holds(() => listener.Writes.Count, count => count > AdmittedPuts);
         listener.Host.Notes.ShouldBeEmpty();
-    }
-
-    [Test]
-    public async Task The_first_settings_have_the_limit_and_open_streams_raise_it()
-    {
-        using var listener = new StubEtcdListener(level: 6);
-        using var shop = await listener.LogInAsync("shop");
-        using var client = new Client(listener.Port);
-        client.MaxStreams.ShouldBe(48);
-
-        for (var stream = 1; stream <= 300; stream++)
-        {
-            while (client.MaxStreams < stream) client.Read();
-            client.Raw.Send(Headers, EndHeaders, (2 * stream) - 1, HeadersOf("Lease/LeaseKeepAlive", shop.Token!));
-        }
-
-        while (client.MaxStreams <= 300) client.Read();
-        client.Ping();
-        client.MaxStreams.ShouldBeLessThanOrEqualTo(348);
     }
 
     [Test]
@@ -136,7 +143,7 @@ internal sealed class EtcdRefusalTests
         using var client = new Client(listener.Port);
         var headers = HeadersOf("KV/Put", shop.Token!);
         for (var i = 0; i < 1_100; i++) client.Send(headers);
-        Eventually.Holds(() => listener.Admission.Writes, count => count > 1_000);
+        Eventually.Holds(() => listener.Admission.Writes, count => count == AdmittedPuts);
         var first = client.LastStream + 2;
         for (var i = 0; i < 100; i++) client.Send(headers);
         for (var stream = first; stream <= client.LastStream; stream += 2)
@@ -149,16 +156,16 @@ internal sealed class EtcdRefusalTests
         listener.Writes.ShouldBeEmpty();
     }
 
-    /// <summary>Keeps to the connection's flow-control window, but not to its limit of streams.</summary>
+    /// <summary>Keeps to the connection's flow-control window.</summary>
     private sealed class Client : IDisposable
     {
         private const byte PingFrame = 6;
 
         private int _window = 65_535;
 
-        public Client(int port, params byte[] moreSettings)
+        public Client(int port)
         {
-            Raw = new RawHttp2(port, moreSettings);
+            Raw = new RawHttp2(port);
             TakeSettings(Raw.FirstSettings);
         }
 
@@ -168,18 +175,20 @@ internal sealed class EtcdRefusalTests
 
         public int MaxStreams { get; private set; }
 
-        /// <summary>The streams whose window the listener has widened.</summary>
-        public List<int> Opened { get; } = [];
-
         public void Send(byte[] headers, IMessage? request = null)
         {
             var message = (request ?? EtcdClient.Put("k", new string('v', 200))).ToByteArray();
-            byte[] data = [0, 0, 0, 0, (byte)message.Length, .. message];
-            while (_window < data.Length) Read();
-            _window -= data.Length;
-            Raw.Send(Headers, EndHeaders, LastStream += 2, headers);
-            Raw.Send(Data, EndStream, LastStream, data);
+            Send(headers, [0, 0, 0, 0, (byte)message.Length, .. message], EndStream);
         }
+
+        /// <summary>Sends only the heads of messages of 16 MiB. Returns whether the connection is still open.</summary>
+        public bool BeginTooLarge(byte[] headers, int calls) => Survives(() =>
+        {
+            for (var i = 0; i < calls; i++) Send(headers, [0, 1, 0, 0, 0], flags: 0);
+            Ping();
+        });
+
+        public bool IsOpen() => Survives(Ping);
 
         /// <summary>Returns when the listener has read all earlier frames.</summary>
         public void Ping()
@@ -188,17 +197,37 @@ internal sealed class EtcdRefusalTests
             while (Read() != PingFrame) continue;
         }
 
-        public byte Read()
+        public void Dispose() => Raw.Dispose();
+
+        private static bool Survives(Action use)
+        {
+            try
+            {
+                use();
+                return true;
+            }
+            catch (IOException)
+            {
+                return false;
+            }
+        }
+
+        private byte Read()
         {
             var (type, stream, body) = Raw.Read();
             type.ShouldNotBe(GoAway);
             if ((type, stream) == (WindowUpdate, 0)) _window += BinaryPrimitives.ReadInt32BigEndian(body);
-            else if (type == WindowUpdate) Opened.Add(stream);
             if (type == Settings) TakeSettings(body);
             return type;
         }
 
-        public void Dispose() => Raw.Dispose();
+        private void Send(byte[] headers, byte[] data, byte flags)
+        {
+            while (_window < data.Length) Read();
+            _window -= data.Length;
+            Raw.Send(Headers, EndHeaders, LastStream += 2, headers);
+            Raw.Send(Data, flags, LastStream, data);
+        }
 
         private void TakeSettings(byte[] body)
         {

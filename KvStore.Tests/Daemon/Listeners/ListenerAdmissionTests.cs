@@ -45,6 +45,43 @@ internal sealed class ListenerAdmissionTests
     }
 
     [Test]
+    public async Task A_queue_for_etcd_is_overloaded_only_when_its_oldest_write_is_late()
+    {
+        _admission = new ListenerAdmission(new StubHost(), _clock, isEtcd: true);
+        var turns = Enter(s_heavy, 3);
+        var hasty = _admission.EnterAsync(s_heavy, Half, TimeSpan.FromSeconds(5), isRead: true);
+
+        _clock.Advance(9 * Second);
+
+        (await hasty).ShouldBeNull();
+        _admission.TryShed(s_heavy).ShouldBeFalse();
+        turns[2].IsCompleted.ShouldBeFalse();
+
+        _clock.Advance(3_600 * Second);
+
+        (await turns[2]).ShouldBeNull();
+        _admission.TryShed(s_heavy).ShouldBeTrue();
+    }
+
+    [Test]
+    public async Task The_window_for_etcd_follows_the_throughput()
+    {
+        var clock = new ManualClock();
+        _admission = new ListenerAdmission(new StubHost(), clock, isEtcd: true);
+        var turns = Enter(s_heavy, 4_000, bytes: 0);
+        _admission.Writes.ShouldBe(130);
+
+        foreach (var turn in turns[..2_000]) (await turn)!.Dispose();
+        _admission.Writes.ShouldBe(1_026);
+
+        foreach (var turn in turns[2_000..]) (await turn)!.Dispose();
+        clock.BootTimeNs += 10 * Second;
+        var later = Enter(s_heavy, 200, bytes: 0);
+        _admission.Writes.ShouldBe(130);
+        foreach (var turn in later) (await turn)!.Dispose();
+    }
+
+    [Test]
     public async Task Slow_uploads_are_no_overload_and_small_writes_pass_them()
     {
         var turns = Enter(s_heavy, 20, isRead: false);
@@ -68,6 +105,8 @@ internal sealed class ListenerAdmissionTests
         foreach (var turn in turns) (await turn).ShouldNotBeNull().Dispose();
     }
 
-    private List<Task<ListenerAdmission.Turn?>> Enter(WriteFlow flow, int count, bool isRead = true) =>
-        [.. Enumerable.Range(0, count).Select(_ => _admission.EnterAsync(flow, Half, TimeSpan.FromHours(1), isRead).AsTask())];
+    private List<Task<ListenerAdmission.Turn?>> Enter(
+        WriteFlow flow, int count, bool isRead = true, int bytes = Half) =>
+        [.. Enumerable.Range(0, count).Select(
+            _ => _admission.EnterAsync(flow, bytes, TimeSpan.FromHours(1), isRead).AsTask())];
 }

@@ -1,6 +1,8 @@
 using Google.Protobuf;
 using Grpc.Core;
 using KvStore.Core.Node.Etcd.Messages;
+using KvStore.Daemon.Etcd;
+using KvStore.Daemon.Listeners;
 using KvStore.Tests.Processes.Api;
 using NUnit.Framework;
 using Shouldly;
@@ -131,7 +133,7 @@ internal sealed class EtcdLimitTests
             await stream.SendAsync(request);
             response = await stream.NextAsync();
         }
-        while (!response.Canceled && response.WatchId < 20_000);
+        while (!response.Canceled && response.WatchId < ClientMemory.SharedBytes / 8000);
         response.CancelReason.ShouldEndWith("too many requests");
     }
 
@@ -150,7 +152,7 @@ internal sealed class EtcdLimitTests
 
         async Task OpenAsync()
         {
-            while (streams.Count < 10_000)
+            while (streams.Count < ClientMemory.SharedBytes / EtcdConnection.StreamBytes)
             {
                 var (stream, created) = await _etcd.WatchAsync(Watch("refused"));
                 streams.Add(stream);

@@ -15,12 +15,12 @@ internal sealed class RawHttp2 : IDisposable
     private readonly TcpClient _client;
 
     /// <summary>Returns when the server has answered with its settings.</summary>
-    public RawHttp2(int port, params byte[] moreSettings)
+    public RawHttp2(int port)
     {
         _client = new TcpClient("127.0.0.1", port) { ReceiveTimeout = 90_000, NoDelay = true };
         var greeting = new ArrayBufferWriter<byte>();
         greeting.Write(Preface);
-        WriteFrame(greeting, Settings, 0, 0, [0, InitialWindow, 0, 0, 0, 0, .. moreSettings]);
+        WriteFrame(greeting, Settings, 0, 0, [0, InitialWindow, 0, 0, 0, 0]);
         _client.GetStream().Write(greeting.WrittenSpan);
         FirstSettings = Read().Body;
     }
