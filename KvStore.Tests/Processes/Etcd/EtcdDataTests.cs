@@ -268,6 +268,7 @@ internal sealed class EtcdDataTests
         outcomes.ShouldBe([true, false], ignoreOrder: true);
     }
 
+    [TestCase("KV/RangeStream", "use Range$")]
     [TestCase("Auth/UserAdd", "kvctl token")]
     [TestCase("Cluster/MemberRemove", "kvctl cluster")]
     [TestCase("Maintenance/Snapshot", "kvctl snapshot save")]
