@@ -69,7 +69,8 @@ internal sealed class ClientMemory(long sharedBytes = ClientMemory.SharedBytes)
             lock (_gate)
             {
                 var missing = InSteps(_kept + bytes - _memory.Own) - _shared;
-                if (_kept + bytes > _maxBytes || (missing > 0 && !_memory._shared.TryTake(_host, missing))) return false;
+                if (_kept + bytes > _maxBytes || (missing > 0 && !_memory._shared.TryTake(_host, missing)))
+                    return false;
                 _shared += Math.Max(0, missing);
                 _kept += bytes;
                 return true;

@@ -85,12 +85,13 @@ internal abstract class EtcdExchange(HttpExchange http, IMessageFraming framing)
         where T : class, IMessage<T>, new()
     {
         using var message = new FrameBuffer();
+        var reserved = 0;
         try
         {
             while (true)
             {
                 var read = await http.Body.ReadAsync(cancellation);
-                if (Take(read.Buffer, message)) break;
+                if (Take(read.Buffer, message, ref reserved)) break;
                 if (!read.IsCompleted) continue;
                 return framing.IsBetweenMessages ? null : throw new EtcdException(GrpcCode.InvalidArgument, "kvd: the request ends within a message");
             }
@@ -100,7 +101,7 @@ internal abstract class EtcdExchange(HttpExchange http, IMessageFraming framing)
         }
         finally
         {
-            Reservation.Release(ReservationFor(message.Length));
+            Reservation.Release(reserved);
         }
     }
 
@@ -161,7 +162,8 @@ internal abstract class EtcdExchange(HttpExchange http, IMessageFraming framing)
     private static int ReservationFor(int messageBytes) => Math.Max(0, messageBytes - (EtcdConnection.StreamBytes / 2));
 
     /// <summary>Copies what belongs to the current message, and returns whether that is complete.</summary>
-    private bool Take(ReadOnlySequence<byte> received, FrameBuffer message)
+    /// <remarks>It reserves all of a message at once. Otherwise a burst would fill the memory with halves.</remarks>
+    private bool Take(ReadOnlySequence<byte> received, FrameBuffer message, ref int reserved)
     {
         var before = message.Length;
         try
@@ -169,9 +171,12 @@ internal abstract class EtcdExchange(HttpExchange http, IMessageFraming framing)
             foreach (var segment in received)
             {
                 var length = framing.Take(segment.Span, out var isComplete);
-                var more = ReservationFor(message.Length + length) - ReservationFor(message.Length);
-                if ((more > 0 && !MayTakeMemory) || !Reservation.TryAdd(more)) throw EtcdException.TooManyRequests;
-                message.Write(segment.Span[..length]);
+                var rest = length + framing.MissingBytes;
+                var more = ReservationFor(message.Length + rest) - reserved;
+                if (more > 0 && !(MayTakeMemory && Reservation.TryAdd(more))) throw EtcdException.TooManyRequests;
+                reserved += more;
+                segment.Span[..length].CopyTo(message.GetSpan(rest));
+                message.Advance(length);
                 if (isComplete) return true;
             }
 

@@ -17,6 +17,8 @@ internal sealed class GrpcFraming : IMessageFraming
 
     public bool IsBetweenMessages => _headRead == 0;
 
+    public int MissingBytes => _headRead == HeadBytes ? (int)_left : 0;
+
     public int Take(ReadOnlySpan<byte> next, out bool isComplete)
     {
         var taken = 0;

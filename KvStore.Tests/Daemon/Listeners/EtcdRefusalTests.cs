@@ -72,6 +72,19 @@ internal sealed class EtcdRefusalTests
     }
 
     [Test]
+    public async Task Large_requests_beyond_the_memory_are_refused_by_their_first_bytes()
+    {
+        using var listener = new StubEtcdListener(level: 6);
+        using var shop = await listener.LogInAsync("shop");
+        using var client = new Client(listener.Port);
+
+        client.Begin(HeadersOf("KV/Put", shop.Token!), calls: 300, mebibytes: 1).ShouldBeTrue();
+
+        Eventually.Holds(() => listener.Host.Notes.Count, count => count is > 44 and < 100);
+        listener.Host.Notes.ShouldAllBe(note => note == OverloadCause.Memory.Name);
+    }
+
+    [Test]
     public async Task The_first_call_of_a_connection_may_be_large()
     {
         using var listener = new StubEtcdListener(level: 6);
@@ -88,14 +101,15 @@ internal sealed class EtcdRefusalTests
     [Test]
     public async Task Too_many_failed_calls_with_unfinished_requests_close_only_a_connection_that_has_many()
     {
+        const byte TooLarge = 3;
         using var listener = new StubEtcdListener(level: 6);
         using var shop = await listener.LogInAsync("shop");
         using Client first = new(listener.Port), second = new(listener.Port), light = new(listener.Port);
         var headers = HeadersOf("KV/Put", shop.Token!);
 
-        first.BeginTooLarge(headers, EtcdConnection.MaxStreams - 64).ShouldBeTrue();
-        light.BeginTooLarge(headers, 64).ShouldBeTrue();
-        second.BeginTooLarge(headers, 1_000);
+        first.Begin(headers, EtcdConnection.MaxStreams - 64, TooLarge).ShouldBeTrue();
+        light.Begin(headers, 64, TooLarge).ShouldBeTrue();
+        second.Begin(headers, 1_000, TooLarge);
 
         Eventually.Holds(() => first.IsOpen() && second.IsOpen(), areOpen => !areOpen);
         light.IsOpen().ShouldBeTrue();
@@ -181,10 +195,10 @@ internal sealed class EtcdRefusalTests
             Send(headers, [0, 0, 0, 0, (byte)message.Length, .. message], EndStream);
         }
 
-        /// <summary>Sends only the heads of messages of 16 MiB. Returns whether the connection is still open.</summary>
-        public bool BeginTooLarge(byte[] headers, int calls) => Survives(() =>
+        /// <summary>Sends only the heads of the messages. Returns whether the connection is still open.</summary>
+        public bool Begin(byte[] headers, int calls, byte mebibytes) => Survives(() =>
         {
-            for (var i = 0; i < calls; i++) Send(headers, [0, 1, 0, 0, 0], flags: 0);
+            for (var i = 0; i < calls; i++) Send(headers, [0, 0, (byte)(mebibytes << 4), 0, 0], flags: 0);
             Ping();
         });
 
@@ -206,7 +220,7 @@ internal sealed class EtcdRefusalTests
                 use();
                 return true;
             }
-            catch (IOException)
+            catch (Exception closed) when (closed is IOException or InvalidOperationException)
             {
                 return false;
             }
