@@ -35,7 +35,8 @@ internal static class SampleSnapshots
     public static byte[] WriteWith(SnapshotTokens? tokens, byte[][][] partitions)
     {
         var output = new MemoryStream();
-        var writer = new SnapshotWriter(output, new SnapshotHead(7, 9, (ushort)partitions.Length, 1_764_000_000_000, "0.1.0"));
+        var writer = new SnapshotWriter(
+            output, new SnapshotHead(7, 9, (ushort)partitions.Length, 1_764_000_000_000, "0.1.0"));
         var end = new List<SnapshotPartition>();
         using var block = new FrameBuffer();
         for (ushort partition = 0; partition < partitions.Length; partition++)

@@ -24,10 +24,10 @@ internal sealed class StubEtcdListener : IClock, IDisposable
     private readonly HttpAcceptor _acceptor;
     private long _nowNs;
 
-    public StubEtcdListener(byte level)
+    public StubEtcdListener()
     {
         var log = NullLogger.Instance;
-        Host.Secure(TokenOf("shop"), TokenOf("blog")).SetLevel(FeatureLevel.Of(level));
+        Host.Secure(TokenOf("shop"), TokenOf("blog"));
         Host.Serve = (_, body, context) =>
         {
             if (EtcdCall.Parser.ParseFrom(body).Enable is null) Writes.Enqueue(context);
