@@ -5,7 +5,7 @@
 
 pids=()
 trap 'kill -9 "${pids[@]}" 2> /dev/null || true; rm -rf "$work"' EXIT
-cd "$work"
+cd "$work" || exit
 ip link set lo up
 hostname localhost
 cat /proc/sys/kernel/random/uuid > boot_id

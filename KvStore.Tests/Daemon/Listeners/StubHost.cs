@@ -73,8 +73,6 @@ internal sealed class StubHost : IListenerHost
     }
 
     /// <summary>Call it after <see cref="Secure"/>.</summary>
-    public void SetLevel(FeatureLevel level) => Cluster = new ClusterFile(Cluster!.Topology.Next(Cluster.Topology.Members, level: level), _clusterSecret);
-
     public HelloAck Introduce() => new() { Node = 1, ClusterId = 1 };
 
     public void Handle(in RequestFrame request)
