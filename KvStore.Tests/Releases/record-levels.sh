@@ -33,12 +33,23 @@ open_level() {
 # close_level ARCHIVE NODE...: kills those nodes.
 close_level() {
   local node
-  [[ $({ ctl cluster status --json || true; } | jq .feature_level) == "$level" ]]
   for node in "${@:2}"; do stop "$node" KILL; done
   pack "$1.tar.gz" n[1-4] records.jsonl
 }
 
-save_records() { ctl scan --quorum --json > records.jsonl; }
+save_records() {
+  [[ $({ ctl cluster status --json || true; } | jq .feature_level) == "$level" ]]
+  ctl scan --quorum --json > records.jsonl
+}
+
+installed() { curl -fs "http://$(http "$1")/metrics" | awk '$1 == "kvd_snapshot_installed_total" { print $2 }'; }
+
+# await_transfer NODE: returns as soon as it has installed another replica.
+await_transfer() {
+  local before
+  before=$(installed "$1")
+  while [[ $(installed "$1") == "$before" ]]; do :; done
+}
 
 write_coordination() {
   local key
@@ -91,8 +102,6 @@ add_n4() {
     "$kvd" ctl --endpoints "$work/n4/kvd.sock" cluster join "$@" > /dev/null
 }
 
-has_open() { ctl op list --json | jq -se --arg kind "$1" 'any(.[]; .kind == $kind and .state == "open")'; }
-
 for level in 1 2 3 4 5 6; do
   open_level "$level"
   stop 3 TERM
@@ -107,14 +116,12 @@ add_n4
 await ctl cluster status
 save_records
 stop 4 KILL
-await has_open retire
+await_transfer 1
 close_level removal 1 2 3
 
 open_level 4
 write_manual_history transfer
 save_records
 add_n4 --detach
-until curl -fs "http://$(http 4)/metrics" | grep -q '^kvd_snapshot_installed_total [1-9]'; do :; done
-kill -STOP "${pids[4]}"
-has_open join > /dev/null
+await_transfer 4
 close_level transfer 1 2 3 4

@@ -41,8 +41,8 @@ internal static class ConversionTargets
             Name = "format0-entry",
             Covers = [nameof(Format0Entry)],
             Valid = random => Format0Files.EntryData(1, random.Next(), RandomOperations(random)),
-            Read = bytes => Format0Entry.Decode(bytes.Span)
-                .Operations.Aggregate(new Digest(), (digest, operation) => digest.Add(operation.Key).Add(operation.Value))
+            Read = bytes => Format0Entry.Decode(bytes.Span).Operations
+                .Aggregate(new Digest(), (digest, operation) => digest.Add(operation.Key).Add(operation.Value))
                 .Done(),
             Refuses = [typeof(WireException)],
         },
