@@ -72,7 +72,7 @@ internal sealed class KvNode : IPeerListener, IDisposable
         _seams = seams;
         Identity = identity;
         _context = ContextOf(seams, options, identity, self, topology);
-        _feeds = new FeedTable(_context, firstId: new Prng(identity.Incarnation ^ identity.Boot).NextUInt64());
+        _feeds = new FeedTable(_context, seams.Secret);
         _shards = [.. Enumerable.Range(0, options.Shards).Select(number => new Shard(_context, _feeds, number))];
         _replicaMap = new ReplicaMap(_shards, topology.PartitionCount, new VotePromises(_context));
         var events = new StorageEvents(_context, _replicaMap, seams.Fatal);

@@ -10,4 +10,8 @@ namespace KvStore.Core.Node;
 /// </summary>
 internal sealed record NodeSeams(
     IFileSystem FileSystem, IClock Clock, IScheduler Scheduler, IPeerTransport Transport, INodeLog Log,
-    INodeObserver Observer, Prng Random, Action<Exception> Fatal);
+    INodeObserver Observer, Prng Random, Action<Exception> Fatal)
+{
+    /// <summary>A random number of this start that no client can compute, unlike those of a Prng.</summary>
+    public required ulong Secret { get; init; }
+}

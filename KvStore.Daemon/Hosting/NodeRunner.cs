@@ -36,7 +36,10 @@ internal sealed class NodeRunner(string directory, NodeOptions options, IPlatfor
             var links = new PeerLinks(self, identity, cluster, loops, log, SilentTimeouts * options.TimeoutMs, new PeerTimeouts(options.TimeoutMs));
             var scheduler = new ThreadPoolScheduler(platform.Fatal, loops);
             var random = new Prng(platform.RandomNumber());
-            var seams = new NodeSeams(platform.Files, platform.Clock, scheduler, links, new NodeLogger(log), observer, random, callbacks.Failed);
+            var seams = new NodeSeams(platform.Files, platform.Clock, scheduler, links, new NodeLogger(log), observer, random, callbacks.Failed)
+            {
+                Secret = platform.RandomNumber(),
+            };
             var opened = KvNode.Open(seams, options, identity, self, cluster.Topology, directory);
             callbacks.Opened(opened);
             var report = opened.WalReport;

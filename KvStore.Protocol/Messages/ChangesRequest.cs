@@ -4,7 +4,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Protocol.Messages;
 
 /// <summary>How far a watcher has followed one partition.</summary>
-/// <param name="Feed">The feed that gave the index. 0 = none. An index means nothing in another feed.</param>
+/// <param name="Feed">An opaque ticket of the feed. 0 = none. An index means nothing in another feed.</param>
 /// <param name="Index">The watcher has all changes up to this log index.</param>
 /// <param name="NextKey">Where its listing continues. Empty if the listing is complete.</param>
 internal readonly record struct FeedPosition(ushort Partition, ulong Feed = 0, ulong Index = 0, byte[]? NextKey = null)

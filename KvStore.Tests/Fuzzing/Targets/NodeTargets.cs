@@ -192,7 +192,10 @@ internal static class NodeTargets
         var scheduler = new NodeScheduler(world);
         var told = new List<string>();
         var fatal = new List<Exception>();
-        var seams = new NodeSeams(new SimDisk(1), new SimClock(world), scheduler, new Mute(), new Notes(told), new DeafObserver(), new Prng(1), fatal.Add);
+        var seams = new NodeSeams(new SimDisk(1), new SimClock(world), scheduler, new Mute(), new Notes(told), new DeafObserver(), new Prng(1), fatal.Add)
+        {
+            Secret = 1,
+        };
         var options =
             new NodeOptions { Shards = 1, WalSegmentBytes = 1 << 20, WalRetentionBytes = 4 << 20, MemTableBytes = 1 << 20, BlockCacheBytes = 1 << 20 };
         var node = KvNode.Open(seams, options, new NodeIdentity(1, 1UL << 32), Self, Members, "/data");

@@ -21,7 +21,7 @@ internal sealed class LockQueueTests
     [SetUp]
     public void OpenFeed()
     {
-        _table = new FeedTable(BareNode.With(), firstId: 1);
+        _table = new FeedTable(BareNode.With(), secret: 1);
         _feed = new Feed(_table, s_key, isKey: true, host: 0);
         _log = _feed.Attach(null!, new PartitionId(0), default)!;
     }

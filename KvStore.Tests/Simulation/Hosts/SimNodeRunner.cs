@@ -48,7 +48,10 @@ internal sealed class SimNodeRunner(SimCluster cluster, SimProcess process) : IN
             if (cause is RemovedException) cluster.World.After(RedialNs, Redial);
         };
         var seams = new NodeSeams(
-            Host.Disk, Host.Clock, scheduler, cluster.Network.For(self), new SimLog(cluster, Host), new DeafObserver(), cluster.World.Random.Fork(), _failed);
+            Host.Disk, Host.Clock, scheduler, cluster.Network.For(self), new SimLog(cluster, Host), new DeafObserver(), cluster.World.Random.Fork(), _failed)
+        {
+            Secret = new Prng(identity.Incarnation ^ identity.Boot).NextUInt64(),
+        };
         try
         {
             _opened = KvNode.Open(seams, process.Host.Options ?? cluster.Options, identity, self, file.Topology, SimCluster.Directory);

@@ -129,7 +129,7 @@ internal sealed class Feed(FeedTable table, ReadOnlyMemory<byte> prefix, bool is
         {
             if (_logs.TryGetValue(partition.Value, out var log)) return log;
             if (_isClosed || !table.TryTakeLog(host)) return null;
-            return _logs[partition.Value] = new FeedLog(this, shard, partition.Value, table.NextId(), applied.Value);
+            return _logs[partition.Value] = new FeedLog(this, shard, partition.Value, table.NextKey(), applied.Value);
         }
     }
 

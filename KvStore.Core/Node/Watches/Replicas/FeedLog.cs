@@ -6,12 +6,12 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.Watches.Replicas;
 
 /// <summary>The recent changes of one <see cref="Feed"/> in one partition. It is complete from an index on. The feed's lock guards it.</summary>
-/// <param name="id">
+/// <param name="key">
 /// The secret key of its tickets. No other log has it, so an index of another leader or history is never taken for
 /// its own.
 /// </param>
 /// <param name="from">The entry that was applied last when the log began.</param>
-internal sealed class FeedLog(Feed feed, Shard shard, ushort partition, ulong id, ulong from)
+internal sealed class FeedLog(Feed feed, Shard shard, ushort partition, ulong key, ulong from)
 {
     /// <summary>The memory of a change beside its size in a reply.</summary>
     private const int ChangeOverhead = 100;
@@ -32,7 +32,7 @@ internal sealed class FeedLog(Feed feed, Shard shard, ushort partition, ulong id
     public ushort Partition => partition;
 
     /// <summary>The position of a listing that begins at an index.</summary>
-    public FeedPosition PositionAt(ulong index) => new(partition, FeedTicket.Seal(id, index), index);
+    public FeedPosition PositionAt(ulong index) => new(partition, FeedTicket.Seal(key, index), index);
 
     public long Bytes { get; private set; }
 
@@ -101,7 +101,7 @@ internal sealed class FeedLog(Feed feed, Shard shard, ushort partition, ulong id
     }
 
     private bool IsIssued(in FeedPosition position) =>
-        FeedTicket.Open(id, position.Feed) is var listedAt && listedAt >= _began && listedAt <= position.Index;
+        FeedTicket.Open(key, position.Feed) is var listedAt && listedAt >= _began && listedAt <= position.Index;
 
     private static ulong IndexOf(in KeyChange change) => change.Record.Revision.Index;
 

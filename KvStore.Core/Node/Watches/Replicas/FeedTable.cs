@@ -9,8 +9,8 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.Watches.Replicas;
 
 /// <summary>The feeds of a node, and the limits of their memory. Any thread. Its lock comes before that of a feed.</summary>
-/// <param name="firstId">A random number.</param>
-internal sealed class FeedTable(NodeContext context, ulong firstId)
+/// <param name="secret">The keys of the logs' tickets come from it, so no client may know it.</param>
+internal sealed class FeedTable(NodeContext context, ulong secret)
 {
     /// <summary>A feed ends after this time without a poll.</summary>
     private const long IdleNs = 60_000_000_000;
@@ -25,7 +25,7 @@ internal sealed class FeedTable(NodeContext context, ulong firstId)
     private readonly Lock _gate = new();
     private readonly Dictionary<ReadOnlyMemory<byte>, Feed> _prefixes = new(KeyComparer.Instance);
     private readonly Dictionary<ReadOnlyMemory<byte>, Feed> _keys = new(KeyComparer.Instance);
-    private ulong _lastId = firstId;
+    private ulong _lastKey = secret;
 
     /// <summary>How far the cluster time was ahead of the time since boot, at the last tick.</summary>
     private long? _offsetMs;
@@ -53,8 +53,8 @@ internal sealed class FeedTable(NodeContext context, ulong firstId)
         }
     }
 
-    /// <summary>An id is never 0, which means none.</summary>
-    public ulong NextId() => Interlocked.Add(ref _lastId, 2) | 1;
+    /// <summary>Each log has a key of its own.</summary>
+    public ulong NextKey() => Interlocked.Increment(ref _lastKey);
 
     public bool TryTakeLog(ulong host) => Memory.TryTake(host, LogOverhead);
 
