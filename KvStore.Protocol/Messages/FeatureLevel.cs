@@ -33,7 +33,7 @@ public sealed record FeatureLevel(byte Number, string Release)
 
     /// <summary>What to do about a node below the <see cref="Floor"/>.</summary>
     internal static string FloorRemedy =>
-        $"Stop all nodes, and then start them with this release. Or upgrade to {Floor.Release}.0 first";
+        $"Stop all nodes, and then start them with this release. Or upgrade them to {Floor.Release}.0 first";
 
     /// <summary>
     /// The level of the preceding release. No node below it runs beside this release, and a stored topology below it is
@@ -42,7 +42,7 @@ public sealed record FeatureLevel(byte Number, string Release)
     public static FeatureLevel Floor { get; } = Of(7);
 
     /// <summary>
-    /// The level of this release. Whatever the preceding one cannot read is a constant here with this number. A node
+    /// The level of this release. Each of its new formats has a constant here with this number. A node
     /// writes it only when <c>Topology.Level</c> has reached that.
     /// </summary>
     public static FeatureLevel Newest { get; } = Of(8);

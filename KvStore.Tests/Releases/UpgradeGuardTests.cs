@@ -1,6 +1,7 @@
 using KvStore.Core.Io;
 using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Ring;
+using KvStore.Daemon.Peers;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Processes;
@@ -16,7 +17,8 @@ namespace KvStore.Tests.Releases;
 [Parallelizable]
 internal sealed class UpgradeGuardTests
 {
-    private const string Remedy = "Stop all nodes, and then start them with this release. Or upgrade to 0.7.0 first";
+    private const string Remedy =
+        "Stop all nodes, and then start them with this release. Or upgrade them to 0.7.0 first";
 
     [TestCase("run")]
     [TestCase("check-config")]
@@ -39,6 +41,24 @@ internal sealed class UpgradeGuardTests
         await using var member = NodeOf(cluster, memberLevel);
         using var directory = DirectoryBeside(member, level);
         Kvd("check-config", directory).ExitCode.ShouldBe(0);
+    }
+
+    [Test]
+    public async Task A_joining_node_does_not_enter_beside_an_old_member()
+    {
+        await using var old = NodeOf(cluster: 1, level: 6);
+        using var directory = DirectoryBeside(old, level: 6);
+        var file = File.ReadAllBytes(directory.PathOf("n1/cluster"));
+        await using var inviter = new StubNode(1, request =>
+            request.Reply(request.Type + 1, new JoinAnswer { ClusterFile = file }.Encode));
+        using var node = new KvdProcess("n4", directory.Root);
+        node.Start();
+        var proof = Invitation.ProofOf(new byte[ClusterFile.SecretBytes], DateTimeOffset.UtcNow);
+        var invitation = $"{JoinRequest.InvitationScheme}{inviter.Address}/{Convert.ToHexStringLower(proof)}";
+        using var join = BackgroundProcess.Kvctl(node.LocalSocket, "cluster", "join", invitation);
+
+        await Eventually.HoldsAsync(() => node.Log.Contains($"n2 runs kvd 0.6. {Remedy}"));
+        File.Exists(Path.Combine(node.DataDirectory, "cluster")).ShouldBeFalse();
     }
 
     [Test]

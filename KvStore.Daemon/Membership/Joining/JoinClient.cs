@@ -91,8 +91,11 @@ internal sealed class JoinClient(PendingCluster pending, JoinApplication self, A
         await AskAsync(stop);
         Refusal = null;
         if (Last.ClusterFile.Length == 0) return Barrier?.Begin();
-        return ClusterFile.TryDecode(Last.ClusterFile.Span)
+        var cluster = ClusterFile.TryDecode(Last.ClusterFile.Span)
             ?? throw new KvException(KvError.UnsupportedVersion, "the cluster has a newer release: install that one here, too");
+        return await FloorCheck.ObstacleAsync(cluster, platform.Members, stop) is { } obstacle
+            ? throw new KvException(KvError.UnsupportedVersion, obstacle)
+            : cluster;
     }
 
     /// <summary>Applies until the node gets the cluster file.</summary>

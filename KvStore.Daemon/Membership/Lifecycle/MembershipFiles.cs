@@ -35,7 +35,7 @@ internal sealed class MembershipFiles
         _ = FinishOrder();
         Identity = NodeIdentity.Open(_files, _path, new Prng(platform.RandomNumber()));
         Cluster = ClusterFile.Read(_files, _path);
-        if (Cluster is { Topology.IsRaised: true }) Fence(Cluster);
+        if (Cluster is { Topology.IsRaised: true }) StoreRaisedLevel(Cluster);
     }
 
     /// <summary>What this start found out about cloning.</summary>
@@ -116,7 +116,7 @@ internal sealed class MembershipFiles
     }
 
     /// <summary>Stores the raised level, so that no release below the floor opens what this one writes.</summary>
-    private void Fence(ClusterFile raised)
+    private void StoreRaisedLevel(ClusterFile raised)
     {
         try
         {
@@ -124,7 +124,7 @@ internal sealed class MembershipFiles
         }
         catch (DiskException full) when (full.IsDiskFull)
         {
-            _log.LogWarning("the feature level is stored with the next topology: {Reason}", full.Message);
+            _log.LogWarning("the raised feature level is not stored yet: {Reason}", full.Message);
         }
     }
 
