@@ -37,16 +37,17 @@ internal sealed class DebTests
         var pid = host.Run(Pid);
         host.Run($"stat -c %U:%G /proc/{pid} /var/lib/kvd").ShouldBe("kvd:kvd\nkvd:kvd");
 
+        // This comes first, because the node restarts by itself some seconds after its program was replaced.
+        host.Run($"echo '# changed' >> /etc/kvd/kvd.conf; echo data > /var/lib/kvd/marker; {Install}");
+        host.Run($"{Pid}; tail -n 1 /etc/kvd/kvd.conf").ShouldBe($"{pid}\n# changed");
+
         // Release 0.7.0 has started its node without the timer.
         host.Run($"systemctl stop kvd-snapshot-auto.timer; {Install}; systemctl is-active kvd-snapshot-auto.timer");
         host.Run($"systemctl stop kvd-snapshot-auto.timer; systemctl mask kvd-snapshot-auto.timer; {Install}");
         host.Try("systemctl is-active kvd-snapshot-auto.timer").Out.ShouldBe("inactive\n");
         host.Run("systemctl unmask kvd-snapshot-auto.timer");
 
-        host.Run($"echo '# changed' >> /etc/kvd/kvd.conf; echo data > /var/lib/kvd/marker; {Install}");
-        host.Run($"{Pid}; tail -n 1 /etc/kvd/kvd.conf").ShouldBe($"{pid}\n# changed");
-
-        host.Run($"dpkg --remove kvd; test ! -e /proc/{pid}; test -s /etc/kvd/kvd.conf");
+        host.Run($"pid=$({Pid}); dpkg --remove kvd; test ! -e /proc/$pid; test -s /etc/kvd/kvd.conf");
         host.Run("dpkg --purge kvd").ShouldContain("the data in /var/lib/kvd is kept");
         host.Run("test -s /var/lib/kvd/marker; find /etc -name 'kvd*'").ShouldBeEmpty();
     }
