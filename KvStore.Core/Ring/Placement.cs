@@ -42,9 +42,6 @@ internal sealed class Placement
     /// <summary>How many replicas must be copied to nodes that did not have them in <paramref name="previous"/>.</summary>
     public int MovesFrom(Placement previous) => Moved(previous).Count();
 
-    /// <summary>How many of them go to the node that gets most.</summary>
-    public int MaxMovesToOne(Placement previous) => Moved(previous).CountBy(move => move.Node).Select(moves => moves.Value).DefaultIfEmpty(0).Max();
-
     /// <summary>The replicas that must be copied, with the nodes that get them.</summary>
     internal IEnumerable<(PartitionId Partition, NodeId Node)> Moved(Placement previous) => Partitions.SelectMany(partition =>
         NodesOf(partition).ToArray().Where(node => !previous.NodesOf(partition).Contains(node)).Select(node => (partition, node)));

@@ -113,8 +113,8 @@ internal sealed class Topology
     public FeatureLevel Level { get; init; } = FeatureLevel.Floor;
 
     /// <summary>
-    /// Whether this version was made below the floor, so that other copies of it may have a lower level. The cluster
-    /// then makes the next version, which all releases read alike, and which the partitions take their policies from.
+    /// Whether the stored level was below the floor. Other nodes may still have that level, so the cluster then writes a
+    /// new version. The partitions take their policies from it.
     /// </summary>
     internal bool IsRaised { get; init; }
 

@@ -63,10 +63,10 @@ internal sealed record Verdict(RecordedChange? Record, int Next)
             : new Verdict(null, next) { IsAssumed = history.IsManual };
     }
 
-    /// <summary>An older node tells it only by a history that is complete since before its first change.</summary>
+    /// <summary>A history from before level 5 shows it only by being complete before its first change.</summary>
     private static bool BeginsWithCreation(KeyHistory history) => history.BeginsWithCreation
         || (history.Changes[0] is { Kind: RecordedChangeKind.Put } first && history.CompleteSinceMs < first.LoggedByMs);
 
-    /// <summary>Release 0.3 sends the log time as the change's only time.</summary>
+    /// <summary>A change without a log time of its own has that as its only time.</summary>
     private static long LogMsOf(RecordedChange change) => change.LogMs > 0 ? change.LogMs : change.TimeMs;
 }

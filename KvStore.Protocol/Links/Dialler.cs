@@ -166,7 +166,7 @@ internal static class Dialler
         {
             Advice = "check that kvd listens there, and that the OpenSSL configuration of both hosts allows TLS 1.3 "
                 + "with ECDSA P-256. A client without TLS 1.3, as on macOS, Windows 10 and Windows Server 2019, "
-                + "needs a node newer than 0.2.0 with tls.min_version = 1.2",
+                + "needs a node with tls.min_version = 1.2",
         },
         BusyNodeException => new KvException(KvError.Unreachable, $"{address}: {exception.Message}")
         {

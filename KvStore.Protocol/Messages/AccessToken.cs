@@ -87,7 +87,7 @@ internal sealed record AccessToken(string Name, AccessRole Role)
         writer.UInt64(EndsMs);
     }
 
-    /// <summary>Ends a message or an element. Without read prefixes, that has the bytes of release 0.4.</summary>
+    /// <summary>Ends a message or an element. Without read prefixes, it adds no bytes.</summary>
     internal void EncodeReadPrefixes(ref WireWriter writer)
     {
         if (ReadPrefixes.Count > 0) EncodePrefixes(ref writer, ReadPrefixes);
@@ -114,9 +114,8 @@ internal sealed record AccessToken(string Name, AccessRole Role)
         };
 
     /// <summary>
-    /// Writes an element of a list that release 0.2 must be able to read. That release refuses the role Backup. So the
-    /// element has the role Monitor, and the real one in a further byte. The read prefixes come last, so an older
-    /// reader only loses rights.
+    /// Writes an element of a list, as snapshots store it. The role Backup is written as Monitor, and a further byte has
+    /// the real role. The read prefixes come last.
     /// </summary>
     internal static void EncodeListed(ref WireWriter element, AccessToken token)
     {

@@ -12,10 +12,7 @@ public enum OperationKind : byte
     /// <summary>Replicas are spread again. If the operation names a node, that node takes its share back after a rebuild.</summary>
     Rebalance = 4,
 
-    /// <summary>
-    /// A rebuild: other nodes take the replicas of a member that is down. The name is released, so it stays.
-    /// Below feature level 4, the operation also removes the member.
-    /// </summary>
+    /// <summary>A rebuild, or the removal of a member that stayed absent: other nodes take its replicas.</summary>
     Retire = 5,
 }
 

@@ -90,8 +90,8 @@ public sealed record RecordedChange
 
     /// <summary>
     /// What is stored, then u64 log time, u64 time of the merge, and u64 earliest and latest time in a doubt.
-    /// The message of a manual change moves from its author to the end, because release 0.3 cannot skip it.
-    /// Its stamp follows as a string of its own, which release 0.4 does not show.
+    /// The message of a manual change moves from its author to the end.
+    /// Its stamp follows as a string of its own.
     /// </summary>
     internal static void Encode(ref WireWriter writer, RecordedChange change)
     {
@@ -178,7 +178,7 @@ public sealed record KeyHistory(ReadOnlyMemory<byte> Key, long CompleteSinceMs, 
     /// </summary>
     internal bool IsManual { get; init; }
 
-    /// <summary>Whether the first of the changes found no record. Releases before 0.5 do not tell.</summary>
+    /// <summary>Whether the first of the changes found no record.</summary>
     internal bool BeginsWithCreation { get; init; }
 
     /// <summary>Returns the change whose record the key had at a time, or null if it had none.</summary>

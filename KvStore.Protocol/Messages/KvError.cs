@@ -108,7 +108,6 @@ public enum KvError : ushort
     NotEmpty = 0x1005,
 }
 
-[EditorBrowsable(EditorBrowsableState.Never)]
 internal static class KvErrorNames
 {
     /// <summary>Whether the same request may succeed later, unchanged. The flag in a node's reply takes precedence.</summary>

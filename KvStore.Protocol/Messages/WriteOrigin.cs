@@ -23,7 +23,7 @@ internal readonly record struct WriteOrigin
     /// <summary>The command to which a manual write belongs. Null if it has no undo.</summary>
     public ChangeStamp? Stamp { get; init; }
 
-    /// <summary>The message, and after a NUL the stamp. Release 0.4 stores both as its message.</summary>
+    /// <summary>The message, and after a NUL the stamp.</summary>
     public string Note => Stamp is { } stamp ? $"{Message}\0{stamp}" : Message ?? "";
 
     public static WriteOrigin OfNote(string note) =>
@@ -35,8 +35,7 @@ internal readonly record struct WriteOrigin
     public static WriteOrigin Manual(string message = "") => new(message);
 
     /// <summary>
-    /// Writes u8 1 = manual, and then the note. It belongs at the end of a frame or an element, where older releases
-    /// ignore it.
+    /// Writes u8 1 = manual, and then the note. It belongs at the end of a frame or an element.
     /// </summary>
     public void Encode(ref WireWriter writer)
     {

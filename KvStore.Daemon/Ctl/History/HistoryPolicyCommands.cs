@@ -80,8 +80,10 @@ internal sealed class HistoryEnableCommand : AdminCommand
     private static async Task<Doubt?> LossOfAsync(
         KvClient client, HistoryPolicy present, HistoryPolicy next, CtlContext context)
     {
-        if (present.IsManual) return null;
-        var reader = await client.HistoryReaderAsync(context.Interrupted, includesManual: false);
+        // Nodes of the preceding release may still run below the floor, where a policy need not inherit.
+        var level = (await client.Admin.TopologyAsync(cancellation: context.Interrupted)).Level;
+        if (present.IsManual && level.Number >= FeatureLevel.Floor.Number) return null;
+        var reader = await client.HistoryReaderAsync(context.Interrupted, includesManual: present.IsManual);
         var pages = reader.PagesAsync(new KeyHistoryRequest(HistoryScope.Prefix, next.Prefix) { OmitsValues = true });
         var lost = await pages.SelectMany(step => step.Page.Keys.Where(
             history => history.Changes.Count > 1 && step.Page.Policies.Find(history.Key.Span)!.HasPrefix(present.Prefix.Span)))

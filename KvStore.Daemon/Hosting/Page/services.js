@@ -85,8 +85,8 @@ const refresh = async (prefix, key, signal) => {
     if (signal.aborted) return;
     if (!(error instanceof ApiError)) throw error;
 
-    // An old 'current' must not stay. An older node lacks the route, and answers 404.
-    const isShown = error.status === 413 || (error.status !== 404 && !$('services').hidden);
+    // An old 'current' must not stay.
+    const isShown = error.status === 413 || !$('services').hidden;
     draw([], ['Their states are unknown.', error.message], isShown);
   }
 };

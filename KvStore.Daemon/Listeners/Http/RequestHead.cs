@@ -9,14 +9,14 @@ namespace KvStore.Daemon.Listeners.Http;
 internal static class RequestHead
 {
     /// <summary>Waits for the head of the first request, and corrects it in place. It consumes nothing.</summary>
-    /// <param name="tryCorrect">Returns false if it needs more bytes.</param>
-    public static async Task CorrectAsync(PipeReader input, int maxHeadBytes, Func<Span<byte>, bool> tryCorrect)
+    public static async Task CorrectAsync(PipeReader input, int maxHeadBytes)
     {
         while (true)
         {
             var read = await input.ReadAsync();
             var head = read.Buffer.Slice(0, Math.Min(read.Buffer.Length, maxHeadBytes)).ToArray();
-            var isDone = tryCorrect(head) || head.Length == maxHeadBytes || read.IsCompleted || read.IsCanceled;
+            var isDone = TryAllowMissingLength(head) || head.Length == maxHeadBytes
+                || read.IsCompleted || read.IsCanceled;
             if (isDone) Overwrite(read.Buffer, head);
             input.AdvanceTo(read.Buffer.Start, isDone ? read.Buffer.Start : read.Buffer.End);
             if (isDone) return;

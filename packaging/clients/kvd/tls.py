@@ -12,7 +12,7 @@ from .errors import _WrongServer
 _ALPN = "kvd-http/1"
 _OTHER_KEY = ("the server does not have the key of the connection string. Check its hosts and ports. "
               "After a rotation of the cluster key, use the string that 'kvctl token rotate' has printed")
-_OLD_NODE = ("the node takes no connection string from this client: upgrade it to kvd 0.5.0 or later, "
+_OLD_NODE = ("the node takes no connection string from this client: upgrade it to kvd 0.7.0 or later, "
              "or pass the URLs of its HTTP API")
 
 

@@ -8,7 +8,7 @@ import * as tls from "node:tls";
 const ALPN = "kvd-http/1";
 export const OTHER_KEY = "the server does not have the key of the connection string. Check its hosts and ports. "
   + "After a rotation of the cluster key, use the string that 'kvctl token rotate' has printed";
-export const OLD_NODE = "the node takes no connection string from this client: upgrade it to kvd 0.5.0 or later, "
+export const OLD_NODE = "the node takes no connection string from this client: upgrade it to kvd 0.7.0 or later, "
   + "or pass the URLs of its HTTP API";
 
 /** The token's secret, and the SHA-256 of the only public key that may get it. */

@@ -136,7 +136,7 @@ internal sealed class PeerWatermarks(IFileSystem fileSystem, string directory, I
     }
 
     /// <summary>Writes what is new. Blocks on the disk. One thread at a time.</summary>
-    /// <param name="mayOverwrite">Whether one file is enough. At a stop it is not, because an earlier release reads only the first.</param>
+    /// <param name="mayOverwrite">Whether one file is enough. A stop replaces both, so that either is enough for the next start.</param>
     public void Save(bool mayOverwrite = false)
     {
         byte[] bytes;

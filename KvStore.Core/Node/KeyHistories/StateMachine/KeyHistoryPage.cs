@@ -145,7 +145,7 @@ internal sealed class KeyHistoryPage(PartitionView view, KeyHistoryRequest reque
         };
     }
 
-    /// <summary>Older callers expect no gap in a history of all changes. They get a baseline for the inherited ones.</summary>
+    /// <summary>A caller without IncludesInherited expects no gap, and gets a baseline for those changes.</summary>
     private static List<RecordedChange> WithoutInherited(List<RecordedChange> changes, int inherited, long completeMs)
     {
         if (inherited > 0 && changes[inherited].Kind != RecordedChangeKind.Baseline)

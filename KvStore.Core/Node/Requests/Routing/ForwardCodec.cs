@@ -10,7 +10,7 @@ namespace KvStore.Core.Node.Requests.Routing;
 /// <summary>A client's request inside a peer frame, and its reply: the bodies are those of the client protocol, so they are passed on as they are.</summary>
 /// <remarks>
 /// Forward: u8 frame type, u16 node that is to answer, u64 nanoseconds left, u64 host and u16 port of the client, body. ForwardReply: u8 frame type, body. The
-/// request id is the forwarding node's own. From feature level 3 on, a Forward may begin with u8 0 and the <see cref="Author"/>.
+/// request id is the forwarding node's own. A Forward may begin with u8 0 and the <see cref="Author"/>.
 /// </remarks>
 internal static class ForwardCodec
 {

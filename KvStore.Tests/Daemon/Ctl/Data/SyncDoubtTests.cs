@@ -140,7 +140,7 @@ internal sealed class SyncDoubtTests
     {
         await RunAsync("put PDEBUG 1");
         Sh("echo PORT=80 > env");
-        var waited = await RunAsync("sync DIR/env P --wait 1m");
+        var waited = await RunAsync("sync DIR/env P --wait 1s");
         (waited.Code, await StoredAsync()).ShouldBe((ExitCode.Usage, "DEBUG"));
         waited.Error.ShouldMatch("DEBUG.*--prune.*--exclude");
 
