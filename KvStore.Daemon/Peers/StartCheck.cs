@@ -49,8 +49,13 @@ internal sealed class StartCheck(
     /// <summary>Returns null if the start is admitted.</summary>
     public async Task<(KvError Reason, string Message)?> RefusalOfAsync(AnnouncedStart start, CancellationToken stop)
     {
-        if (start.FeatureLevel < cluster().Topology.Level.Number)
-            return (KvError.UnsupportedVersion, TooOld(start.Member.Name, cluster().Topology.Level));
+        // UnsupportedVersion stops a peer for good. That needs a level on which a majority has agreed.
+        if (cluster().Topology is var topology && start.FeatureLevel < topology.Level.Number)
+        {
+            var reason = topology.IsRaised ? KvError.Unavailable : KvError.UnsupportedVersion;
+            return (reason, TooOld(start.Member.Name, topology.Level));
+        }
+
         if (!start.IsAtItsAddress && !node.HasMet(start.Member.Id, start.Boot)
             && await CheckAddressAsync(start, stop) is { } refusal) return refusal;
         return node.RefusalOf(start.Member.Id, start.Boot, start.Recovered) is { } lost ? (KvError.Forgot, lost) : null;

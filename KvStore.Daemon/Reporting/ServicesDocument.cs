@@ -220,8 +220,8 @@ internal sealed record ServicesDocument(RolloutVerdict Verdict, NodeNames Names)
             "the token may not read this prefix, or a service watches a wider one that the token may not read. "
             + "'sudo kvctl services' lists all services. Use a token that may read their prefixes",
         RolloutProblem.ReportsDropped =>
-            $"{Spoken.And(NodesWith(ReportCoverage.Dropping))} dropped reports, because a token has too many services. "
-            + "The nodes' logs name that token",
+            $"{Spoken.And(NodesWith(ReportCoverage.Dropping))} dropped reports, because a token has too many services, "
+            + "or a service still runs under release 0.6. The nodes' logs name that token or service",
         RolloutProblem.RecordsUnread => $"the services' keys could not be read: {Failure ?? "no answer came in time"}",
         RolloutProblem.Failed => $"{Services(CountOf(problem), "has", "have")} failed"
             + (advises ? ". If a change is the cause, correct it, or revert it with 'kvctl undo'" : ""),

@@ -121,6 +121,7 @@ internal sealed class MembershipFiles
         try
         {
             raised.Write(_files, _path);
+            _log.LogInformation("this directory now needs kvd {Release} or newer", raised.Topology.Level.Release);
         }
         catch (DiskException full) when (full.IsDiskFull)
         {

@@ -15,6 +15,7 @@ internal sealed class SimGateway : IAsyncDisposable
     private readonly Lock _gate = new();
     private readonly SimClock _trueClock;
     private readonly SimWorld _world;
+    private int _clients;
 
     /// <summary>Starts a cluster of three nodes.</summary>
     public SimGateway()
@@ -38,7 +39,7 @@ internal sealed class SimGateway : IAsyncDisposable
                 TimeMs = cluster[1].TimeMs,
             }.Encode);
         }));
-        _node.On(FrameType.Topology, body => Locked(() =>
+        _node.On(FrameType.Topology, body => Served(() =>
         {
             var topology = TopologyReply.Decode(Forward(FrameType.Topology, body).Body);
             var members = topology.Members.Select(member => member with { Address = _node.Address }).ToList();
@@ -47,7 +48,7 @@ internal sealed class SimGateway : IAsyncDisposable
         var forwarded = Enum.GetValues<FrameType>()
             .Where(type => type != FrameType.Topology && RequestTypes.Find(type)?.Server == RequestServer.Coordinator);
         foreach (var type in forwarded)
-            _node.OnRequest(type, request => Locked(() => Forward(type, request.Body, authors[request.Connection])));
+            _node.OnRequest(type, request => Served(() => Forward(type, request.Body, authors[request.Connection])));
 
         ScriptedReply Forward(FrameType type, byte[] body, Author? author = null)
         {
@@ -62,7 +63,14 @@ internal sealed class SimGateway : IAsyncDisposable
     }
 
     /// <summary>The endpoint for other clients.</summary>
-    public string Address => _node.Address;
+    public string Address
+    {
+        get
+        {
+            Locked(() => _clients++);
+            return _node.Address;
+        }
+    }
 
     /// <summary>Who runs kvctl.</summary>
     public Author Author { get; set; } = new(AuthorKind.RemoteOperator, "admin", "kvctl");
@@ -121,8 +129,10 @@ internal sealed class SimGateway : IAsyncDisposable
             Environment = name => Variables.GetValueOrDefault(name),
             Time = new SimTime(this),
         };
+        Locked(() => _clients++);
         var code = await CtlMain.RunAsync([.. words, "--endpoints", _node.Address, "--timeout", "60s"], streams, default);
-        return Locked(() => new CtlRun(code, output.ToArray(), error.ToString()));
+        Locked(() => _clients--);
+        return new CtlRun(code, output.ToArray(), error.ToString());
     }
 
     public ValueTask DisposeAsync() => _node.DisposeAsync();
@@ -132,6 +142,10 @@ internal sealed class SimGateway : IAsyncDisposable
         (var action, Meanwhile) = (Meanwhile, null);
         action?.Invoke();
     }
+
+    /// <summary>A request that outlives its kvctl must not run the world, which the test then steps itself.</summary>
+    private ScriptedReply Served(Func<ScriptedReply> serve) =>
+        Locked(() => _clients > 0 ? serve() : ScriptedReply.Close);
 
     private T Locked<T>(Func<T> work)
     {

@@ -20,17 +20,18 @@ internal sealed class StartCheckTests
     private readonly List<TaskCompletionSource<HelloAck>> _probes = [];
     private readonly Node _node = new();
     private readonly StartCheck _check;
+    private ClusterFile _cluster;
 
     public StartCheckTests()
     {
         var topology = Topology.Form(1, 16, [s_peer, SimCluster.Member(2), SimCluster.Member(3)]);
-        var cluster = new ClusterFile(topology, new byte[ClusterFile.SecretBytes]);
+        _cluster = new ClusterFile(topology, new byte[ClusterFile.SecretBytes]);
         var transport = new ScriptedProbes((_, _) =>
         {
             _probes.Add(new TaskCompletionSource<HelloAck>());
             return _probes[^1].Task;
         });
-        _check = new(_node, new NodeIdentity(2000, 1), () => cluster, transport.Client, NullLogger.Instance);
+        _check = new(_node, new NodeIdentity(2000, 1), () => _cluster, transport.Client, NullLogger.Instance);
     }
 
     [Test]
@@ -39,6 +40,16 @@ internal sealed class StartCheckTests
         var lanes = Task.WhenAll(DialAsync(boot: 7), DialAsync(boot: 7), DialAsync(boot: 7));
         _probes.ShouldHaveSingleItem().SetResult(AckOf(boot: 7));
         (await lanes).ShouldAllBe(refusal => refusal == null);
+    }
+
+    [TestCase(6, KvError.Unavailable)]
+    [TestCase(7, KvError.UnsupportedVersion)]
+    public async Task An_old_peer_is_stopped_only_if_the_cluster_has_agreed_on_the_level(byte stored, KvError reason)
+    {
+        var topology = Topology.Form(1, 16, _cluster.Topology.Members, level: FeatureLevel.Of(stored));
+        _cluster = _cluster with { Topology = Topology.Decode(topology.Encode()) };
+        var old = new AnnouncedStart(s_peer, Boot: 7, default, FeatureLevel: 6, IsAtItsAddress: true);
+        (await _check.RefusalOfAsync(old, CancellationToken.None)).ShouldNotBeNull().Reason.ShouldBe(reason);
     }
 
     [Test]

@@ -1,3 +1,4 @@
+using System.Text;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Transport;
 using KvStore.Protocol.Messages;
@@ -34,7 +35,8 @@ internal sealed class ReportExchange(NodeContext node)
 
         if (!report.HasMarks)
         {
-            const string old = "dropped the report of a service that runs under release 0.6: restart it";
+            var service = Utf8Text.Display(Encoding.UTF8.GetBytes($"{report.Process.Title} on {report.Process.Host}"));
+            var old = $"dropped the report of {service}, which runs under release 0.6: restart it";
             node.Log.Warn(old);
             return new RequestFault(KvError.UnsupportedVersion, old);
         }
