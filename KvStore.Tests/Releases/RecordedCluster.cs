@@ -1,3 +1,4 @@
+using KvStore.Tests.Chaos.Nodes;
 using KvStore.Tests.Processes;
 using NUnit.Framework;
 
@@ -11,6 +12,8 @@ internal sealed class RecordedCluster : IDisposable
 
     private static readonly SemaphoreSlim s_ports = new(1);
 
+    private readonly Dictionary<string, string> _variables = [];
+
     /// <param name="isCopy">Whether the nodes notice the copy. Their admission then needs all members.</param>
     public RecordedCluster(string commit, string archive = "data", bool isCopy = false)
     {
@@ -19,7 +22,7 @@ internal sealed class RecordedCluster : IDisposable
         Nodes =
         [
             .. Enumerable.Range(1, Directory.GetDirectories(Release.Root, "n?").Length)
-                .Select(number => new KvdProcess($"n{number}", Release.Root) { Port = port + (10 * number) }),
+                .Select(n => new KvdProcess($"n{n}", Release.Root, _variables) { Port = port + (10 * n) }),
         ];
         foreach (var node in isCopy ? [] : Nodes)
         {
@@ -33,6 +36,15 @@ internal sealed class RecordedCluster : IDisposable
     public Release Release { get; }
 
     public KvdProcess[] Nodes { get; }
+
+    /// <summary>Sets the nodes' clocks to a minute after the recording, so that nothing has expired since.</summary>
+    public void SetClocksBack()
+    {
+        var clock = ClockShim.For(ClockShim.Build(Release.Root), Release.Root, "all");
+        var then = File.GetLastWriteTimeUtc(Release.PathOf("records.jsonl")).AddMinutes(1);
+        clock.Set((long)(then - DateTime.UtcNow).TotalMilliseconds);
+        foreach (var (name, value) in clock.Environment) _variables[name] = value;
+    }
 
     /// <summary>Runs kvctl at the socket of n1 until it succeeds.</summary>
     public ProcessResult Run(params string[] words) => KvdCluster.Retry(() => Nodes[0].LocalSocket, words);

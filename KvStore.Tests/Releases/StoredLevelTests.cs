@@ -44,6 +44,7 @@ internal sealed class StoredLevelTests
     public async Task An_etcd_history_of_level_2_keeps_its_rows_and_gets_the_larger_limits()
     {
         using var cluster = new RecordedCluster(Release.Newest, "level-2");
+        cluster.SetClocksBack();
         var etcd = $"127.0.0.1:{KvdBinary.FreePort()}";
         cluster.Nodes[0].Start("--etcd", etcd);
         cluster.Nodes[1].Start();

@@ -31,7 +31,7 @@ internal sealed class ClockShim
     public static ClockShim For(string library, string directory, string name) => new(library, Path.Combine(directory, $"{name}.clock"));
 
     /// <summary>Moves only the wall clock.</summary>
-    public void Set(int offsetMs) => Write(0, offsetMs * NsPerMs);
+    public void Set(long offsetMs) => Write(0, offsetMs * NsPerMs);
 
     /// <summary>Moves the wall, monotonic and boot clocks together.</summary>
     public void SetAge(TimeSpan age) => Write(sizeof(long), age.Ticks * TimeSpan.NanosecondsPerTick);

@@ -91,8 +91,9 @@ internal sealed class ServicesRouteTests
         await Eventually.HoldsAsync(async () => (await api.SendAsync("GET /v1/services?prefix=fleet/")).Status == 413);
 
         static ServiceReport ReportOf(int id) =>
-            new(new((ulong)id, $"h{id}", "", "sh", 1, 0), 1, 1, ServiceState.Stopped, false, "",
-                [(Source("fleet/"), default)]);
+            new ServiceReport(
+                new((ulong)id, $"h{id}", "", "sh", 1, 0), 1, 1, ServiceState.Stopped, false, "",
+                [(Source("fleet/"), default)]).Next(ServiceMarks.None);
     }
 
     /// <summary>It runs first, because it asks for all services.</summary>
@@ -138,7 +139,7 @@ internal sealed class ServicesRouteTests
         var reason = $"<i>a</i>\n{new string('w', 100)}";
         var report =
             new ServiceReport(process, 1, 1, ServiceState.Exited, false, reason, [(Source("text/env/"), default)]);
-        await SendAsync(_client, report);
+        await SendAsync(_client, report.Next(ServiceMarks.HasPassed));
 
         using var browser = new Chromium();
         await using var tab = await SignInAsync(browser, "prefix=text/");

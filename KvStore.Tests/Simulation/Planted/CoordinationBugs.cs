@@ -96,7 +96,7 @@ internal static class CoordinationBugs
     private static PlantedBug[] Watches =>
     [
         new("position-of-another-feed", "an index means nothing in another history",
-            new PlantedEdit(FeedLog, "&& IsIssued(position)", "&& position.Feed != 0"))
+            new PlantedEdit(FeedLog, "IsIssued(position)", "position.Feed != 0"))
         {
             Story = "A_position_from_another_cluster_begins_a_listing",
         },
