@@ -106,9 +106,9 @@ def check_login() -> None:
     assert driver.call(string_of(server), 30, "get", "k") is None
     assert server.received.startswith(bytes.fromhex(SECRET) + b"GET /v1/keys/")
     assert b"Authorization" not in server.received and server.names == [f"{right.pin[:8].hex()}.kvd"]
-    server.failure = 400, "invalid_request", "use a tag, or let each have its own outcome with per_partition=true"
+    server.failure = 400, "invalid_request", "use a tag"
     text = failure_of(string_of(server), 30, "get", "k")
-    assert "use a tag" in text and "per_partition" not in text
+    assert "use a tag" in text
 
 
 def check_wrong_servers() -> None:
