@@ -121,8 +121,13 @@ internal sealed class HttpAcceptor : IDisposable
             using var owned = link;
             var server = _http2 is not null && await BeginsWithAsync(link, s_http2) ? _http2 : _http1;
             using var connection = _service.Connect(new AcceptedConnection(plain, new HttpConnection(link, local), remote, isTls, _limits, certificate));
-            if (server == _http2) _limits.Handshakes.KeepIdle(plain, connection);
+            if (server == _http2)
+            {
+                _limits.Handshakes.KeepIdle(plain, connection);
+                connection.Http.Transport = new Http2Pipes(connection);
+            }
             else await RequestHead.CorrectAsync(link.Input, MaxCorrectedHeadBytes);
+
             await server.ServeAsync(connection.Http);
         }
         catch (Exception e)
