@@ -35,7 +35,7 @@ internal sealed class FloodLimit
     /// <param name="writes">Those that the connection has in progress.</param>
     public bool Refuses(int writes, long nowNs) => IsFlushing(nowNs) || (IsFlooded(nowNs) && writes > ServedWrites);
 
-    /// <summary>A flood begins when the node lacks the CPU time to empty the socket. Only the reader calls it.</summary>
+    /// <summary>A flood begins when the node lacks the CPU time to empty the socket. One reader calls it.</summary>
     /// <param name="calls">All that the connection has begun.</param>
     public void OnRead(bool isBehind, long calls, long nowNs)
     {

@@ -89,6 +89,14 @@ internal sealed class StoredLevelTests
     }
 
     [Test]
+    public void An_interrupted_transfer_opens_whole_with_a_dead_member()
+    {
+        using var cluster = new RecordedCluster(Release.Newest, "transfer");
+        KvdProcess.Start(cluster.Nodes.Where(node => node.Name != "n3"));
+        RecordedCluster.AwaitRecords(cluster.Nodes[0], "--quorum", cluster.Release.Committed);
+    }
+
+    [Test]
     public void One_old_directory_is_enough_for_a_forced_recovery()
     {
         using var cluster = new RecordedCluster(Release.Newest, "level-2");

@@ -37,6 +37,22 @@ internal sealed class StoredServicesTests
         _release.Dispose();
     }
 
+    [TestCaseSource(typeof(Release), nameof(Release.WithServices))]
+    public void The_cluster_opens_with_a_dead_member(string commit)
+    {
+        _release = new Release(commit, Archive);
+        foreach (var number in (int[])[1, 2])
+        {
+            File.Delete(_release.PathOf($"n{number}/origin"));
+            File.SetLastWriteTimeUtc(_release.PathOf($"n{number}/identity"), DateTime.UtcNow);
+            _nodes.Add(new KvdProcess($"n{number}", _release.Root) { Port = 17_600 + (10 * number) });
+        }
+
+        KvdProcess.Start(_nodes);
+        KvdCluster.Retry(() => _nodes[0].LocalSocket, "get", "{shop}/saved/PORT").Out.ShouldBe("untried\n");
+        KvdCluster.Retry(() => _nodes[1].LocalSocket, "get", "{shop}/env/HOST").Out.ShouldBe("db\n");
+    }
+
     /// <summary>The nodes have the recorded revisions, so this also tests the meaning of digests.</summary>
     [TestCase(Release.Newest)]
     public async Task A_node_takes_the_reports_of_a_release(string commit)
