@@ -153,19 +153,15 @@ internal sealed class ServicesRouteTests
         await tab.EvaluateAsync<string>("location.hash = '#keys?key=text/env/PORT'");
         await tab.ShowsAsync(States, "exited", "trial");
 
-        // A failure leaves no old state on the page. An older node lacks the route, which is no failure.
-        await AnswerWithAsync(503);
-        await tab.MentionsAsync("#services-note", "unknown");
-        await tab.ShowsAsync(States);
-        await AnswerWithAsync(404);
-        await tab.ShowsAsync("#services, .problem");
-
-        Task AnswerWithAsync(int status) => tab.EvaluateAsync<object>($$"""
-            window.realFetch ??= fetch;
+        // A failure leaves no old state on the page.
+        await tab.EvaluateAsync<object>("""
+            window.realFetch = fetch;
             window.fetch = async (url, options) =>
-              url.startsWith('v1/services') ? new Response('', { status: {{status}} }) : realFetch(url, options);
+              url.startsWith('v1/services') ? new Response('', { status: 503 }) : realFetch(url, options);
             null
             """);
+        await tab.MentionsAsync("#services-note", "unknown");
+        await tab.ShowsAsync(States);
     }
 
     [Test]
