@@ -63,7 +63,7 @@ internal sealed class RegisterCommand : CtlCommand
     {
         await using (registration)
         {
-            await registration.StartAsync();
+            await registration.StartAsync(context.Interrupted);
             var options = new ChildOptions
             {
                 Stop = registration.Refused,

@@ -38,12 +38,12 @@ internal sealed class Registration(CtlContext context, WriteOperation[] records,
 
     /// <summary>Waits for the first attempt, so that a mistake shows before the command starts. An outage only delays it by the timeout.</summary>
     /// <exception cref="KvException">The cluster has refused a record, and would do so again.</exception>
-    public async Task StartAsync()
+    public async Task StartAsync(CancellationToken cancellation)
     {
         _keeping = KeepAllAsync();
         try
         {
-            await _firstAttempt.Task.WaitAsync(context.Settings.Timeout, context.Interrupted);
+            await _firstAttempt.Task.WaitAsync(context.Settings.Timeout, cancellation);
         }
         catch (TimeoutException)
         {

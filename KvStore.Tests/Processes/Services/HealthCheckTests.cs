@@ -1,3 +1,5 @@
+using System.Net;
+using System.Net.Sockets;
 using NUnit.Framework;
 using Shouldly;
 using static KvStore.Tests.Processes.BackgroundProcess;
@@ -83,6 +85,19 @@ internal sealed class HealthCheckTests : ServiceFixture
         WaitForValue(Key, "up");
         service.Signal(SigTerm);
         service.End().ExitCode.ShouldBe(3);
+    }
+
+    [Test]
+    public void A_stop_during_the_first_registration_ends_with_the_status_of_the_program()
+    {
+        using var silent = new TcpListener(IPAddress.Loopback, 0);
+        silent.Start();
+        using var service = BackgroundProcess.Kvctl(
+            $"{silent.LocalEndpoint}", "register", Key, "up", "--timeout", "60s", "--check", "true", "--",
+            "sh", "-c", "trap 'exit 7' TERM; echo running; sleep 600 & wait").Prints("running");
+        Eventually.Holds(silent.Pending);
+        service.Signal(SigTerm);
+        service.End().ExitCode.ShouldBe(7);
     }
 
     [Test]

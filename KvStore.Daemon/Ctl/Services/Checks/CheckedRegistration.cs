@@ -31,7 +31,7 @@ internal sealed class CheckedRegistration(HealthCheck check, Func<Registration> 
                 cancellation.ThrowIfCancellationRequested();
                 if (_registration?.Refusal is { } revoked) return revoked;
                 if (series.IsFailing) await EndAsync("the check has failed three times");
-                else if (series.Failure is null && await BeginAsync() is { } refusal) return refusal;
+                else if (series.Failure is null && await BeginAsync(cancellation) is { } refusal) return refusal;
             }
         }
         catch (OperationCanceledException) when (cancellation.IsCancellationRequested)
@@ -47,13 +47,13 @@ internal sealed class CheckedRegistration(HealthCheck check, Func<Registration> 
     private TimeSpan PauseBefore(CheckSeries series) =>
         TimeSpan.FromMilliseconds(Math.Max(1, (series.Due!.Value - _clock.Elapsed).TotalMilliseconds));
 
-    private async Task<KvException?> BeginAsync()
+    private async Task<KvException?> BeginAsync(CancellationToken cancellation)
     {
         if (_registration is not null) return null;
         WasListed = true;
         try
         {
-            await (_registration = create()).StartAsync();
+            await (_registration = create()).StartAsync(cancellation);
             _wasAccepted |= _registration.IsComplete;
             ProgramSocket.TellRegistration(isRefused: false, context);
             return null;
