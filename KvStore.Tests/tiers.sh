@@ -93,11 +93,10 @@ build_for_tests() {
 
 # Ends with the line "N passed, N failed". Fails if a test failed, if none ran, or if the run was cut short.
 run_tests() {
-  local name=short tier='TestCategory!=Slow' workers=4 filter='' arguments=()
+  local name=short tier='TestCategory!=Slow' filter='' arguments=()
   while [[ $# != 0 ]]; do
     case $1 in
-      # Slow tests mostly wait. If they end sooner, the in-memory tests fill the idle time of the serial ones.
-      --slow) name=slow tier='TestCategory=Slow' workers=6 ;;
+      --slow) name=slow tier='TestCategory=Slow' ;;
       --filter=*) filter=${1#*=} ;;
       --filter)
         if [[ $# == 1 ]]; then usage >&2; exit 2; fi
@@ -129,7 +128,7 @@ run_tests() {
   fi
   # At normal priority, they would disturb the real-time tests.
   can_lower_priority || wait "$in_memory" || status=$?
-  run_group "$results" real-time "$workers" "$tier&TestCategory!=InMemory${filter:+&($filter)}" "${arguments[@]}" || status=$?
+  run_group "$results" real-time 4 "$tier&TestCategory!=InMemory${filter:+&($filter)}" "${arguments[@]}" || status=$?
   if can_lower_priority; then
     # On a busy machine, idle priority would starve them. .NET gives it to each new thread again, so this repeats.
     while [[ -n $(jobs -rp) ]]; do

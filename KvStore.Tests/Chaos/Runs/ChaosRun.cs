@@ -34,6 +34,7 @@ internal sealed class ChaosRun : IAsyncDisposable
     private readonly ChaosOptions _options;
     private readonly StreamWriter _journalFile;
     private readonly ChaosJournal _journal;
+    private readonly MachineStalls _stalls;
     private readonly ChaosCluster _cluster;
     private readonly Prng _random;
     private readonly ChaosHistory _history;
@@ -46,6 +47,7 @@ internal sealed class ChaosRun : IAsyncDisposable
         Directory.CreateDirectory(Path.Combine(directory, "logs"));
         _journalFile = new StreamWriter(Path.Combine(directory, "logs", "journal.txt"));
         _journal = new ChaosJournal(output, _journalFile);
+        _stalls = new MachineStalls(directory, _journal);
         _random = new Prng(options.Seed);
         var nodes = _random.Chance(2, 3) ? 3 : 5;
         _history = new ChaosHistory(options.Partitions);
@@ -64,6 +66,7 @@ internal sealed class ChaosRun : IAsyncDisposable
     {
         await _load.DisposeAsync();
         _cluster.Dispose();
+        _stalls.Dispose();
         await _journalFile.DisposeAsync();
     }
 
@@ -206,12 +209,12 @@ internal sealed class ChaosRun : IAsyncDisposable
         var violations = _journal.Problems.ToList();
         foreach (var check in checks)
             foreach (var problem in check.Check(history).Take(MaxToldOfEach)) violations.Add(new Violation(check.Name, problem));
-        foreach (var failure in _history.Failures.Where(failure => !nemesis.Excuses(failure.InvokedNs, failure.CompletedNs)).Take(MaxToldOfEach))
+        foreach (var failure in _history.Failures.Where(failure => !IsExcused(failure.InvokedNs, failure.CompletedNs)).Take(MaxToldOfEach))
             violations.Add(
                 new Violation("requests", string.Create(CultureInfo.InvariantCulture,
                 $"failed after {(failure.CompletedNs - failure.InvokedNs) / 1e9:F1} s, though nothing was wrong: {failure.Text}")));
         var cut = DurabilityCheck.CutFastWrites(history).ToList();
-        foreach (var write in cut.Where(write => !nemesis.Excuses(write.InvokedNs, write.CompletedNs + FastWriteSpreadsNs)).Take(MaxToldOfEach))
+        foreach (var write in cut.Where(write => !IsExcused(write.InvokedNs, write.CompletedNs + FastWriteSpreadsNs)).Take(MaxToldOfEach))
             violations.Add(new Violation("fast-writes", $"acknowledged and cut by a new leader, though nothing was wrong: {write}"));
         WriteHistory(history);
         return new ChaosReport(
@@ -219,6 +222,9 @@ internal sealed class ChaosRun : IAsyncDisposable
             [.. checks.Select(c => c.Name), "exit-status", "clients", "nodes", "damage", "recovery",
                 "rest", "requests", "fast-writes", "moves", "places", .. CoordinationLoad.Checks, .. EtcdLoad.Checks],
             violations, cut.Count, nemesis.Healings, coordination);
+
+        bool IsExcused(long fromNs, long untilNs) =>
+            nemesis.Excuses(fromNs, untilNs) || _stalls.Excuses(fromNs, untilNs);
     }
 
     private void WriteHistory(ObservedHistory history)
