@@ -1,6 +1,15 @@
 #!/usr/bin/env bash
 # The verb 'bench', which installs the peers of a benchmark, and runs it. build.sh sources it.
 
+# Valkey, and its usual clients for Python and Node.
+need_valkey_clients() {
+  need_valkey
+  need_from_npm ioredis ioredis@6.2.0
+  [[ -x out/tools/redis-py/bin/python3 ]] ||
+    micromamba create -y -q -p "$PWD/out/tools/redis-py" --override-channels -c conda-forge redis-py hiredis > /dev/null
+  export NODE_PATH=$PWD/out/tools/ioredis/node_modules PATH=$PWD/out/tools/redis-py/bin:$PATH
+}
+
 bench() {
   local what=${1:-}
   need_sdk
@@ -16,6 +25,7 @@ bench() {
     peers | workloads)
       need_peers
       if [[ $what == peers ]]; then need_valkey; fi
+      if [[ " $* " == *" calls "* ]]; then need_valkey_clients; fi
       build_if_older
       ;;
     http)

@@ -25,7 +25,10 @@ internal static class WorkloadsCommand
                 Part("listener", Suites.Listener),
                 Part("deletions", Suites.Deletions),
             ],
-            [Part("partitions", static _ => Suites.Partitions()), new AgedPart(common), new WatchersPart(common)]);
+            [
+                Part("partitions", static _ => Suites.Partitions()), new AgedPart(common), new WatchersPart(common),
+                new CallsPart(common, rounds),
+            ]);
 
         SuitePart Part(string name, Func<int, Suite> suite) => new(name, suite, common, baseline, rounds);
     }

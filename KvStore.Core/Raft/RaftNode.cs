@@ -233,9 +233,7 @@ internal sealed class RaftNode
         if (_log.RaiseDurable(term, index) && _state.Leads) _leadership.CommitByMajority();
     }
 
-    /// <summary>
-    /// The hard state of <paramref name="term"/> is durable. Needed for every one taken with MustPersistHardState: a candidate's own vote counts from here.
-    /// </summary>
+    /// <summary>Each hard state with MustPersistHardState needs this. A candidate's vote counts from here.</summary>
     public void OnHardStateDurable(Term term)
     {
         Invariant.Check(term <= Term);
@@ -243,6 +241,9 @@ internal sealed class RaftNode
         _election.OnHardStateDurable(term, _nowMs);
         Settle();
     }
+
+    /// <summary>Another replica has applied this entry. A leader finds out by itself.</summary>
+    public void LearnCommit(LogIndex index, Term term) => _log.LearnCommit(_state.Leads ? Commit : index, term);
 
     /// <summary>The state machine is at <paramref name="index"/>, which must have been offered by <see cref="RaftReady.CommitThrough"/>.</summary>
     public void OnApplied(LogIndex index)

@@ -89,6 +89,9 @@ internal sealed class PartitionStore : IRecordWriter
 
     internal PartitionOverlay Overlay { get; }
 
+    /// <summary>Whether the overlay shows a write that is not applied. Any thread.</summary>
+    internal bool HasOverlay => HasOverlayIn(View);
+
     /// <summary>The current view, without a reference.</summary>
     internal View View => Volatile.Read(ref _view);
 
@@ -188,10 +191,11 @@ internal sealed class PartitionStore : IRecordWriter
     internal bool Excludes(ulong prefixHash, bool includeOverlay)
     {
         var view = View;
-        var overlayThrough = view.Overlays is [var newest, ..] ? newest.Published.Index : LogIndex.Zero;
-        var applied = view.Active.Published.Index;
-        return !(includeOverlay && (view.Detached is not null || overlayThrough > applied)) && Prefixes.Excludes(prefixHash, view, applied);
+        return !(includeOverlay && HasOverlayIn(view)) && Prefixes.Excludes(prefixHash, view, view.Active.Published.Index);
     }
+
+    private static bool HasOverlayIn(View view) => view.Detached is not null
+        || (view.Overlays is [var newest, ..] && newest.Published.Index > view.Active.Published.Index);
 
     /// <summary>Pins the applied state. Any thread.</summary>
     public ReadView Pin() => new(ReadContext.Begin(this, StorageKey.UserSpace));

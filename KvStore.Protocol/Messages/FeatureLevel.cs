@@ -19,6 +19,9 @@ public sealed record FeatureLevel(byte Number, string Release)
     /// <summary>The level whose nodes know <see cref="ReadConsistency.Default"/>, and promise their votes.</summary>
     internal const byte ReadLeases = 8;
 
+    /// <summary>The level whose nodes answer <see cref="Wire.FrameType.ReadIndexes"/>.</summary>
+    internal const byte NodeRounds = 8;
+
     /// <summary>The level at which a lease says whether it is that of a lock, and writes leave locks alone.</summary>
     internal const byte GuardedLocks = 8;
 

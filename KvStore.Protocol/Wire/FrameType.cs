@@ -139,6 +139,10 @@ internal enum FrameType : byte
     /// <summary>Asks for the last reports of services. The body is a prefix.</summary>
     Services = 0x8e,
     ServicesReply = 0x8f,
+
+    /// <summary>Confirms the primaries of many partitions for one read. Only nodes send it.</summary>
+    ReadIndexes = 0x90,
+    ReadIndexesReply = 0x91,
 }
 
 internal static class FrameTypes

@@ -47,6 +47,7 @@ internal static class RequestTypes
         new(FrameType.Services, None, Coordinator, AccessRole.Monitor, HasLargeReply: true),
         new(FrameType.PurgeHistory, Administration, Coordinator),
         new(FrameType.Write, Write, Coordinator, AccessRole.Write),
+        new(FrameType.ReadIndexes, None, Coordinator),
         new(FrameType.EtcdRead, None, Coordinator, HasLargeReply: true),
         new(FrameType.EtcdWrite, Write, Coordinator, HasLargeReply: true),
         new(FrameType.Export, None, Coordinator, AccessRole.Backup, HasLargeReply: true),

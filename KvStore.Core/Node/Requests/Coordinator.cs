@@ -99,6 +99,9 @@ internal sealed class Coordinator
     /// </summary>
     public bool IsLockedOut { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
+    /// <summary>No <see cref="NodeRound"/> begins before this time (ns since boot), because one has failed.</summary>
+    internal long RoundsResumeNs { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+
     internal Node.Etcd.RangeCounts RangeCounts { get; } = new();
 
     internal Node.Etcd.ShownState EtcdShown { get; } = new();

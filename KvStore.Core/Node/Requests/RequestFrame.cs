@@ -28,6 +28,7 @@ internal readonly ref struct RequestFrame
             case FrameType.Get: Submit<GetKeys>(coordinator); break;
             case FrameType.Write: Submit<WriteKeys>(coordinator); break;
             case FrameType.Scan: Submit<ScanKeys>(coordinator); break;
+            case FrameType.ReadIndexes: Submit<ReadIndexes>(coordinator); break;
             case FrameType.Changes: Submit<WatchKeys>(coordinator); break;
             case FrameType.History: Submit<ReadHistory>(coordinator); break;
             case FrameType.EtcdRead or FrameType.EtcdWrite: Submit<EtcdRequest>(coordinator); break;

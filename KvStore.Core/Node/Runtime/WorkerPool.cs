@@ -23,7 +23,9 @@ internal sealed class WorkerPool : IDisposable
     private readonly IScheduler _scheduler;
     private readonly Worker[] _workers;
     private readonly Lock _gate = new();
-    private readonly Queue<Worker> _idle;
+
+    /// <summary>The worker that has rested least comes first, because its stack and buffers are still cached.</summary>
+    private readonly Stack<Worker> _idle;
     private readonly FairQueue _fair = new();
     private readonly FairShares _clientBytes = new(MaxClientBytes);
     private WorkerPool? _cold;
@@ -37,7 +39,7 @@ internal sealed class WorkerPool : IDisposable
     {
         _scheduler = scheduler;
         _workers = [.. Enumerable.Range(0, threads).Select(i => new Worker(this, scheduler.CreateLane($"{name}-{i}", inBackground)))];
-        _idle = new Queue<Worker>(_workers);
+        _idle = new Stack<Worker>(_workers);
     }
 
     /// <summary>The threads that may wait for the disk: those of a second pool, or else this pool's own.</summary>
@@ -147,7 +149,7 @@ internal sealed class WorkerPool : IDisposable
         {
             if (_isClosed) return false;
             _fair.Add(work, deadlineNs, path);
-            if (_idle.TryDequeue(out var worker)) worker.Wake();
+            if (_idle.TryPop(out var worker)) worker.Wake();
             return true;
         }
     }
@@ -161,7 +163,7 @@ internal sealed class WorkerPool : IDisposable
     {
         lock (_gate)
         {
-            if (_fair.IsEmpty || _isClosed) _idle.Enqueue(worker);
+            if (_fair.IsEmpty || _isClosed) _idle.Push(worker);
             else worker.Wake();
         }
     }

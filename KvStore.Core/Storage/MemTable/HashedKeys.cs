@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using KvStore.Core.Primitives;
+using KvStore.Core.Storage.Table;
 
 namespace KvStore.Core.Storage.MemTable;
 
@@ -83,11 +84,12 @@ internal sealed unsafe class HashedKeys
     }
 
     /// <summary>
-    /// All keys in order. Those that came since the last call are sorted on the caller's thread. Others that ask meanwhile wait for the result. Any thread but
-    /// the writer's.
+    /// All keys in order. Those that came since the last call are sorted on the caller's thread. Others that ask meanwhile wait for the result. The thread of the
+    /// writer calls it only in a limited <see cref="CachedAttempt"/>.
     /// </summary>
     public SortedKeys Sort()
     {
+        CachedAttempt.Spend(_sorted.CostThrough(Last));
         lock (_sorting) return _sorted = _sorted.Through(Last);
     }
 

@@ -35,6 +35,7 @@ internal sealed unsafe class PrefixFilter
 
     private void Extend(MemKey* last)
     {
+        CachedAttempt.Spend(64L * Math.Max(0, last->Number - _covered));
         lock (_extending)
         {
             if (_covered >= last->Number) return;

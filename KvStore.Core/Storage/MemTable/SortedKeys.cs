@@ -21,6 +21,10 @@ internal sealed unsafe class SortedKeys
         _blocks = blocks;
     }
 
+    /// <summary>The work of <see cref="Through"/>, as the bytes that could be copied in that time.</summary>
+    public long CostThrough(MemKey* last) =>
+        last == null || last->Number <= _count ? 0 : (512L * (last->Number - _count)) + (_blocks.Count * sizeof(nint));
+
     /// <summary>The same with all keys through one that came later, or is null.</summary>
     public SortedKeys Through(MemKey* last)
     {

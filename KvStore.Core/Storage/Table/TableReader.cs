@@ -306,6 +306,7 @@ internal sealed unsafe class TableReader : IDisposable
     {
         CheckAddress(address, _bytes, Path);
         if (!mayWait && address.Length > LargeBlockBytes) return null;
+        CachedAttempt.Spend(address.Length);
         var block = _cache.Allocate(address.Length + TableFormat.TrailerBytes);
         try
         {

@@ -123,7 +123,7 @@ internal sealed class AuditLog(AuditedPrefixes audited, string node, IClock cloc
             case FrameType.Export: Add(request, "backup", [], isPrefix: true); break;
             case FrameType.Activity or FrameType.ServiceReport or FrameType.Services or FrameType.Cut
                 or FrameType.Topology or FrameType.Times or FrameType.Repair or FrameType.Floors or FrameType.Drain
-                or FrameType.ChangeTopology:
+                or FrameType.ChangeTopology or FrameType.ReadIndexes:
                 break;
             default:
                 // A request that is not listed above may reach any key.

@@ -9,7 +9,7 @@ internal static class PlantedCatalogue
         .. StorageBugs.All, .. EarlyApplyBugs.All, .. MembershipBugs.All, .. SharedWaitBugs.All,
         .. CoordinationBugs.All, .. BackupBugs.All, .. HistoryBugs.All, .. ScanBugs.All, .. TrialBugs.All,
         .. ServiceBugs.All,
-        .. RollingBugs.All, .. LoadBugs.All, .. ReadLeaseBugs.All,
+        .. RollingBugs.All, .. LoadBugs.All, .. ReadLeaseBugs.All, .. NodeRoundBugs.All,
         .. EtcdBugs.All.Select(bug => bug with { SeedRange = Runs.Scenario.EtcdSeeds }),
     ];
 

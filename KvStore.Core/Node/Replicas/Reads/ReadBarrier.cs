@@ -57,6 +57,9 @@ internal sealed class ReadBarrier
     /// <summary>Whether a follower serves it, too. Only with <see cref="ReadConsistency.Nearest"/>.</summary>
     internal bool AllowsFollower { get; init; }
 
+    /// <summary>Whether the leader has said that <see cref="AtLeast"/> is committed.</summary>
+    internal bool IsCommitted { get; init; }
+
     /// <summary>With <see cref="ConfirmsTerm"/>, the caller may name a round that it has joined after its arrival.</summary>
     internal ulong Round { get; set; }
 

@@ -37,6 +37,7 @@ internal sealed class ReplicaReads(PartitionId id, RaftNode raft, ReplicaWrites 
             return;
         }
 
+        if (read.IsCommitted) raft.LearnCommit(read.AtLeast.Index, read.AtLeast.Term);
         if (read.Consistency == ReadConsistency.Nearest || (read.Consistency == ReadConsistency.Local && HoldsAllAcknowledged))
         {
             EndWhenShown(read);

@@ -43,6 +43,9 @@ internal sealed class GatheredPage : ScatterGather
     private ReadOnlyMemory<byte>? _end;
     private ErrorReply? _error;
 
+    /// <summary>While this holds, this node reads all partitions itself.</summary>
+    private NodeRound? _round;
+
     /// <summary>How often a listing was read and found too short, and where it has ended the last time.</summary>
     private (int Count, ReadOnlyMemory<byte> Cut) _short;
 
@@ -55,12 +58,19 @@ internal sealed class GatheredPage : ScatterGather
         _only = KeyPartition.TagOf(scan.Prefix.Span).Length < scan.Prefix.Length ? ThisNode.Topology.PartitionOf(scan.Prefix.Span) : null;
     }
 
+    private IEnumerable<PartitionId> Partitions => _only is { } single ? [single] : ThisNode.Topology.Partitions;
+
     private bool IsSearch => _scan.Listing is { Part.IsEmpty: false };
 
     private uint LikelyBytes => (uint)Math.Min(_scan.LimitBytes, _scan.LimitRecords * LikelyRecordBytes);
 
-    public static void Start(Coordinator coordinator, in RequestContext context, ScanRequest scan, ScanRange range) =>
-        new GatheredPage(coordinator, context, scan, range).Begin();
+    public static void Start(Coordinator coordinator, in RequestContext context, ScanRequest scan, ScanRange range)
+    {
+        var page = new GatheredPage(coordinator, context, scan, range);
+        page._round = NodeRound.Plan(coordinator, context, scan.Consistency, page.Partitions);
+        if (page._round is null) page.Begin();
+        else page._round.Start(() => page.Run(page.Begin));
+    }
 
     /// <summary>One node's share.</summary>
     protected override void Take(int position, in Answer answer)
@@ -73,6 +83,7 @@ internal sealed class GatheredPage : ScatterGather
 
     private void Begin()
     {
+        if (_round?.Holds() == false) _round = null;
         var doesWithoutPrimaries = _scan.Consistency == ReadConsistency.Local && Coordinator.HasWaitedLong(_startedNs);
         Ask(doesWithoutPrimaries ? ReadConsistency.Nearest : _scan.Consistency);
     }
@@ -108,8 +119,7 @@ internal sealed class GatheredPage : ScatterGather
             : (ShareOf(_scan.LimitRecords, MinRecords, shares.Count), ShareOf(LikelyBytes, MinBytes, shares.Count));
         foreach (var (node, partitions) in shares)
         {
-            body.Clear();
-            (_scan with
+            var share = _scan with
             {
                 Consistency = _consistency,
                 Prefix = _scan.Listing is null ? default : _scan.Prefix,
@@ -119,7 +129,15 @@ internal sealed class GatheredPage : ScatterGather
                 LimitRecords = limit.Records,
                 LimitBytes = limit.Bytes,
                 Listing = _scan.Listing,
-            }).Encode(body);
+            };
+            if (_round is not null)
+            {
+                ScanShare.StartConfirmed(Coordinator, ContextOf(position++), share, partitions);
+                continue;
+            }
+
+            body.Clear();
+            share.Encode(body);
             Coordinator.Route(new RequestToNode(
                 Coordinator, ContextOf(position++), FrameType.Scan, body.Written, node, isReplaceable: _consistency.MayBeStale()));
         }
@@ -147,6 +165,12 @@ internal sealed class GatheredPage : ScatterGather
 
     private void Finish(EncodedShare[] encoded)
     {
+        if (_round?.Holds() == false)
+        {
+            Begin();
+            return;
+        }
+
         var isTransient = IsTransient(_error);
 
         // A client that gets 'stopping' retries on another node.
@@ -209,11 +233,11 @@ internal sealed class GatheredPage : ScatterGather
     {
         orphan = null;
         var shares = new Dictionary<NodeId, PartitionSet>();
-        for (var i = 0; i < ThisNode.Topology.PartitionCount; i++)
+        foreach (var partition in Partitions)
         {
-            var partition = new PartitionId((ushort)i);
-            if (_only is { } single && single != partition) continue;
-            var node = consistency == ReadConsistency.Nearest ? Coordinator.Reads.NearestHolder(partition) : Coordinator.Heartbeats.LeaderHint(partition);
+            var node = _round is not null ? ThisNode.Self
+                : consistency == ReadConsistency.Nearest ? Coordinator.Reads.NearestHolder(partition)
+                : Coordinator.Heartbeats.LeaderHint(partition);
             if (node.IsNone)
             {
                 orphan = partition;

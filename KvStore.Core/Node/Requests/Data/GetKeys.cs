@@ -1,6 +1,7 @@
 using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Transport;
+using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
@@ -31,6 +32,7 @@ internal readonly ref struct GetKeys(GetRequestView view) : IRequest<GetKeys>
         else if (_view.Count == 1) GetOne(coordinator, context);
         else if (IsOneGroup(coordinator)) GetGroup(coordinator, context);
         else if (context.By == Identity.Node || CanAnswerAll(coordinator)) GetShare.Start(coordinator, context, _view);
+        else if (PlanRound(coordinator, context) is { } round) GetShare.Start(coordinator, context, _view, round);
         else GatheredGet.Start(coordinator, context, _view);
     }
 
@@ -77,6 +79,19 @@ internal readonly ref struct GetKeys(GetRequestView view) : IRequest<GetKeys>
         var get = new RoutedGet(coordinator, context, partition, _view);
         if (coordinator.Reads.CanAnswer(_view.Consistency, partition, atLeast)) get.AnswerFromDisk(partition, _view.Consistency);
         else coordinator.Route(get);
+    }
+
+    /// <summary>A key that waits for a revision is left to its leader.</summary>
+    private NodeRound? PlanRound(Coordinator coordinator, in RequestContext context)
+    {
+        var partitions = new HashSet<PartitionId>();
+        foreach (var key in _view)
+        {
+            if (!key.AtLeast.IsNone) return null;
+            partitions.Add(coordinator.ThisNode.Topology.PartitionOf(key.Key));
+        }
+
+        return NodeRound.Plan(coordinator, context, _view.Consistency, partitions);
     }
 
     private bool IsOneGroup(Coordinator coordinator)

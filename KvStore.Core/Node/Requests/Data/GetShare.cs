@@ -15,25 +15,35 @@ namespace KvStore.Core.Node.Requests.Data;
 /// </summary>
 internal sealed class GetShare
 {
+    /// <summary>A get of more keys is not tried on the thread that has confirmed it.</summary>
+    private const int MaxKeysNow = 128;
+
     private readonly Coordinator _coordinator;
     private readonly RequestContext _context;
     private readonly PooledBytes _body;
     private readonly Dictionary<KeyGroup, Waiting> _groups = [];
+    private readonly NodeRound? _round;
+    private readonly int _keys;
     private int _left = 1;
 
-    private GetShare(Coordinator coordinator, in RequestContext context, in GetRequestView view)
+    private GetShare(Coordinator coordinator, in RequestContext context, in GetRequestView view, NodeRound? round)
     {
         _coordinator = coordinator;
         _context = context;
         _body = PooledBytes.CopyOf(view.Encoded);
+        (_round, _keys) = (round, view.Count);
     }
 
     private NodeContext ThisNode => _coordinator.ThisNode;
 
-    public static void Start(Coordinator coordinator, in RequestContext context, in GetRequestView view)
+    /// <param name="round">Confirms all keys. If it fails, the get becomes a <see cref="GatheredGet"/>.</param>
+    public static void Start(
+        Coordinator coordinator, in RequestContext context, in GetRequestView view, NodeRound? round = null)
     {
-        if (context.Sink.TryKeep(view.Encoded.Length)) new GetShare(coordinator, context, view).Confirm(view);
-        else coordinator.Refuse<GetKeys>(context, new RequestFault(KvError.Overloaded, Failure.TooMuchWaits));
+        if (!context.Sink.TryKeep(view.Encoded.Length))
+            coordinator.Refuse<GetKeys>(context, new RequestFault(KvError.Overloaded, Failure.TooMuchWaits));
+        else if (round is null) new GetShare(coordinator, context, view, round).Confirm(view);
+        else round.Start(new GetShare(coordinator, context, view, round).OnConfirmed);
     }
 
     /// <summary>Waits for what the leaders must confirm, but not until the deadline: the caller has other ways, and needs time for them.</summary>
@@ -64,45 +74,39 @@ internal sealed class GetShare
         OnConfirmed();
     }
 
-    /// <summary>After the last of them the keys are read on another thread, because that may wait for the disk often.</summary>
+    /// <summary>After the last of them, a small get from memory is answered here, and any other by a worker.</summary>
     private void OnConfirmed()
     {
         if (Interlocked.Decrement(ref _left) > 0) return;
-        if (ThisNode.ClientReads.TryPost(_context.Client, _body.Length, Run, _context.DeadlineNs)) return;
+        if (_keys <= MaxKeysNow && TryRun(isNow: true)) return;
+        if (ThisNode.ClientReads.TryPost(_context.Client, _body.Length, () => TryRun(), _context.DeadlineNs)) return;
         Refuse(new RequestFault(KvError.Overloaded, Failure.DiskIsBusy));
         Release();
     }
 
     /// <summary>A read that must begin again on another thread keeps its body.</summary>
-    private void Run()
-    {
-        Answer();
-        Release();
-    }
-
-    private void Answer()
+    /// <param name="isNow">Whether this thread gives up on a read that takes long. It then returns false.</param>
+    private bool TryRun(bool isNow = false)
     {
         var startedNs = ThisNode.NowNs;
         using var rental = SpareBuffers.Rent(out var buffer);
         try
         {
-            if (startedNs >= _context.DeadlineNs)
+            var isLate = startedNs >= _context.DeadlineNs;
+            if (!isLate && _round?.Holds() != false)
             {
-                Refuse(new RequestFault(KvError.DeadlineExceeded, Failure.DiskReadTimedOut));
-                return;
+                if (!isNow) Read(buffer);
+                else if (!CachedAttempt.TryRun(() => Read(buffer), NodeContext.MaxBytesNow)) return false;
             }
 
-            var view = GetRequestView.Decode(_body.Span);
-            new MultiKeyRead(_coordinator, view.Consistency, _context.Sink.CapacityBytes)
-                .Run(buffer, view, group => _groups[group].MayAnswer);
-            if (_coordinator.IsStopping)
+            if (_round?.Holds() == false) GatheredGet.Start(_coordinator, _context, GetRequestView.Decode(_body.Span));
+            else if (isLate) Refuse(new RequestFault(KvError.DeadlineExceeded, Failure.DiskReadTimedOut));
+            else if (_coordinator.IsStopping) Refuse(new RequestFault(KvError.ShuttingDown, Failure.IsStopping));
+            else
             {
-                Refuse(new RequestFault(KvError.ShuttingDown, Failure.IsStopping));
-                return;
+                _context.Reply(FrameType.GetReply, buffer.Written);
+                if (_context.By != Identity.Node) _coordinator.ObserveRead(_context, RequestKind.MultiGet, startedNs);
             }
-
-            _context.Reply(FrameType.GetReply, buffer.Written);
-            if (_context.By != Identity.Node) _coordinator.ObserveRead(_context, RequestKind.MultiGet, startedNs);
         }
         catch (ReplicaGoneException) when (_context.By != Identity.Node)
         {
@@ -113,6 +117,16 @@ internal sealed class GetShare
         {
             Refuse(Failure.Of(cause, ThisNode.Log));
         }
+
+        Release();
+        return true;
+    }
+
+    private void Read(ByteBuffer buffer)
+    {
+        var view = GetRequestView.Decode(_body.Span);
+        new MultiKeyRead(_coordinator, view.Consistency, _context.Sink.CapacityBytes)
+            .Run(buffer, view, group => _round is not null || _groups[group].MayAnswer);
     }
 
     private void Refuse(in RequestFault fault) => _coordinator.Refuse<GetKeys>(_context, fault);

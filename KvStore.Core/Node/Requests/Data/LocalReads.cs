@@ -47,6 +47,8 @@ internal sealed class LocalReads(NodeContext context, ReplicaMap replicaMap, Hea
     /// <summary>Whether this node has a replica that may answer reads.</summary>
     public bool Holds(PartitionId partition) => replicaMap.Find(partition) is { } held && MayAnswer(held);
 
+    public LocalReplica? Find(PartitionId partition) => replicaMap.Find(partition);
+
     public PartitionStore? StoreOf(PartitionId partition) => replicaMap.Find(partition)?.Store;
 
     public ReplicaStatus? Status(PartitionId partition) => replicaMap.Find(partition)?.Status;
@@ -232,7 +234,9 @@ internal sealed class LocalReads(NodeContext context, ReplicaMap replicaMap, Hea
 
         var live = found && !info.IsDead(nowMs);
         if (live && lookup == Lookup.ValueTooLarge && omittedBytes == 0) return ReadEnd.DoesNotFit;
-        var (boundMs, detached, isPrimary) = consistency.MayBeStale() ? Origin(partition, baseNs) : (0, false, true);
+        var (boundMs, detached, isPrimary) = consistency.MayBeStale()
+            ? Origin(partition, baseNs)
+            : (0, false, Status(partition)?.Role == RaftRole.Leader);
         var result = new ReadResult
         {
             Found = live,

@@ -1,3 +1,4 @@
+using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
@@ -72,7 +73,9 @@ internal sealed class MultiKeyRead(Coordinator coordinator, ReadConsistency cons
         {
             if (!_pinned.TryGetValue(group, out var pinned))
                 _pinned[group] = pinned = coordinator.Reads.Pin(group.Partition, consistency, group.AtLeast);
-            var end = coordinator.Reads.Append(ref writer, pinned, key, sizesOnly, _capacity, out var valueBytes);
+            var capacity = CachedAttempt.IsLimited ? Math.Min(_capacity, NodeContext.MaxBytesNow) : _capacity;
+            var end = coordinator.Reads.Append(ref writer, pinned, key, sizesOnly, capacity, out var valueBytes);
+            CachedAttempt.Spend(end == ReadEnd.DoesNotFit ? long.MaxValue : valueBytes);
             _capacity -= valueBytes;
             return end switch
             {

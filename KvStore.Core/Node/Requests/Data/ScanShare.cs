@@ -29,6 +29,12 @@ internal sealed class ScanShare : IBarrierCompletion
     /// <summary>Few pages are larger. If the client has less memory left, nothing is read.</summary>
     private const int LikelyPageBytes = 1 << 20;
 
+    /// <summary>A scan that may have keys in more partitions is seldom small.</summary>
+    private const int MaxCandidatesNow = 16;
+
+    /// <summary>What a <see cref="CachedAttempt"/> pays for a step of the merge.</summary>
+    private const int StepBytes = 512;
+
     private readonly Coordinator _coordinator;
     private readonly RequestContext _context;
     private readonly ScanRequest _scan;
@@ -91,6 +97,11 @@ internal sealed class ScanShare : IBarrierCompletion
         }
     }
 
+    /// <summary>Starts a share whose partitions a <see cref="NodeRound"/> has confirmed.</summary>
+    public static void StartConfirmed(
+        Coordinator coordinator, in RequestContext context, ScanRequest scan, PartitionSet partitions) =>
+        new ScanShare(coordinator, context, scan, partitions).Probe();
+
     public void OnBarrier(PartitionId partition, BarrierVerdict verdict, NodeId leader)
     {
         if (verdict != BarrierVerdict.Ready) Interlocked.CompareExchange(ref _failed, verdict == BarrierVerdict.NotPrimary ? 1 : 2, 0);
@@ -101,8 +112,8 @@ internal sealed class ScanShare : IBarrierCompletion
     }
 
     /// <summary>
-    /// Asks the prefix index, and answers at once if no partition has the prefix. Otherwise a worker runs the scan, because it may read
-    /// much, and this thread serves connections and shards.
+    /// Asks the prefix index, and answers at once if the scan is small and in memory. Otherwise a worker runs it,
+    /// because this thread serves connections and shards.
     /// </summary>
     private void Probe()
     {
@@ -114,8 +125,9 @@ internal sealed class ScanShare : IBarrierCompletion
             _candidates.Add(partition);
         }
 
-        if (_candidates.Count == 0) Run();
-        else if (!_coordinator.ThisNode.Scans.TryPost(_context.Client, _scan.Start.Length + _scan.End.Length, Run, _context.DeadlineNs))
+        if (_candidates.Count <= MaxCandidatesNow && TryAnswer(isNow: true)) return;
+        var bytes = _scan.Start.Length + _scan.End.Length;
+        if (!_coordinator.ThisNode.Scans.TryPost(_context.Client, bytes, () => TryAnswer(), _context.DeadlineNs))
             Fail(KvError.Overloaded, "too many scans wait on this node");
     }
 
@@ -133,21 +145,25 @@ internal sealed class ScanShare : IBarrierCompletion
         _isDetached |= _coordinator.Reads.LacksLeader(partition);
     }
 
-    private void Run()
+    /// <param name="isNow">Whether this thread gives up on a read that takes long. It then returns false.</param>
+    private bool TryAnswer(bool isNow = false)
     {
+        using var rental = SpareBuffers.Rent(out var buffer);
+        RequestFault? fault = null;
         try
         {
-            if (_coordinator.IsStopping) Fail(KvError.ShuttingDown, Failure.IsStopping);
-            else if (!_context.Sink.IsOpen) Fail(KvError.Unavailable, Failure.ClientHasLeft);
-            else if (!HeapLimit.AdmitsClient(LikelyPageBytes)) Fail(KvError.Overloaded, Failure.TooMuchWaits);
-            else if (_context.Sink.CapacityBytes < Math.Min(_scan.LimitBytes, LikelyPageBytes)) Fail(KvError.Overloaded, Failure.AnswersWait);
-            else ReplyWithRecords();
+            if (!isNow) fault = Read(buffer);
+            else if (!CachedAttempt.TryRun(() => fault = Read(buffer), NodeContext.MaxBytesNow)) return false;
         }
         catch (Exception cause) when (cause is not ColdReadException)
         {
-            var fault = Failure.Of(cause, _coordinator.ThisNode.Log);
-            Fail(fault.Code, fault.Message);
+            fault = Failure.Of(cause, _coordinator.ThisNode.Log);
         }
+
+        if (_coordinator.IsStopping) Fail(KvError.ShuttingDown, Failure.IsStopping);
+        else if (fault is { } reason) Fail(reason.Code, reason.Message);
+        else _context.Reply(FrameType.ScanReply, buffer.Written);
+        return true;
     }
 
     private void AskForBlocks()
@@ -159,8 +175,14 @@ internal sealed class ScanShare : IBarrierCompletion
         ahead.Run();
     }
 
-    private void ReplyWithRecords()
+    /// <summary>Writes the reply, or returns why there is none.</summary>
+    private RequestFault? Read(ByteBuffer buffer)
     {
+        if (_coordinator.IsStopping) return new(KvError.ShuttingDown, Failure.IsStopping);
+        if (!_context.Sink.IsOpen) return new(KvError.Unavailable, Failure.ClientHasLeft);
+        if (!HeapLimit.AdmitsClient(LikelyPageBytes)) return new(KvError.Overloaded, Failure.TooMuchWaits);
+        if (_context.Sink.CapacityBytes < Math.Min(_scan.LimitBytes, LikelyPageBytes))
+            return new(KvError.Overloaded, Failure.AnswersWait);
         if (!CachedAttempt.IsRunning) AskForBlocks();
         using var merge = new ScanMerge();
         foreach (var partition in _candidates)
@@ -168,22 +190,20 @@ internal sealed class ScanShare : IBarrierCompletion
             // To open the first scan after many writes takes long, because it sorts their keys.
             if (_coordinator.ThisNode.NowNs >= _context.DeadlineNs)
             {
-                Fail(KvError.DeadlineExceeded,
-                    "the scan found no record before its deadline: many scans wait on this node, its disk is slow, or much was written since the last scan");
-                return;
+                return new(KvError.DeadlineExceeded,
+                    "the scan found no record before its deadline: many scans wait on this node, its disk is slow, "
+                    + "or much was written since the last scan");
             }
 
             NoteServed(partition, _coordinator.Reads.BaseNs(partition));
             merge.Add(_coordinator.Reads.OpenScan(partition, _scan.Start.Span, _scan.End.Span, ShowsOverlay));
         }
 
-        using var rental = SpareBuffers.Rent(out var buffer);
         var writer = new WireWriter(buffer);
         var end = AppendRecords(ref writer, merge);
         ScanReply.End(ref writer, Summary(end));
         writer.Complete();
-        if (_coordinator.IsStopping) Fail(KvError.ShuttingDown, Failure.IsStopping);
-        else _context.Reply(FrameType.ScanReply, buffer.Written);
+        return null;
     }
 
     private PageEnd AppendRecords(ref WireWriter writer, ScanMerge merge)
@@ -195,6 +215,7 @@ internal sealed class ScanShare : IBarrierCompletion
         var lateNs = (_coordinator.ThisNode.NowNs / 2) + (_context.DeadlineNs / 2);
         while (merge.MoveNext())
         {
+            CachedAttempt.Spend(StepBytes + merge.Key.Length);
             var info = merge.Info;
             if (!info.IsDead(_coordinator.ThisNode.Clock.ExpiryNowMs(merge.LogTime))
                 && filter?.Admits(merge.Key, _scan.Prefix.Length) != false)
@@ -208,6 +229,7 @@ internal sealed class ScanShare : IBarrierCompletion
                 if (bytes + valueBytes > _scan.LimitBytes)
                     return new PageEnd(More: true, merge.Key.ToArray(), IsTooLarge: records == 0);
                 if (records == _scan.LimitRecords) return new PageEnd(More: true, merge.Key.ToArray());
+                CachedAttempt.Spend(valueBytes);
                 ScanReply.AppendRecord(
                     ref writer, merge.Key, omitsValue ? default : merge.Value, info.Revision.ToWire(),
                     info.ExpiresAtMs == 0 ? null : (ulong)info.ExpiresAtMs, info.Lease);
@@ -216,6 +238,7 @@ internal sealed class ScanShare : IBarrierCompletion
                 if (!common.IsEmpty && !IsOver())
                 {
                     var (steps, hasSought) = merge.Skip(common.ToArray(), _scan.End.Span);
+                    CachedAttempt.Spend((long)steps * StepBytes);
                     if (!hasSought || ++sought > FreePrefixes) looksLeft -= steps;
                     continue;
                 }

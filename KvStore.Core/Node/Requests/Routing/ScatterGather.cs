@@ -95,7 +95,8 @@ internal abstract class ScatterGather(Coordinator coordinator, in RequestContext
     /// <summary>Combines the answers, when all have arrived.</summary>
     protected abstract void End();
 
-    private void Run(Action step)
+    /// <summary>Runs a step whose failure fails the request.</summary>
+    protected void Run(Action step)
     {
         try
         {

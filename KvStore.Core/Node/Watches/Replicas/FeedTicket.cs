@@ -6,7 +6,8 @@ namespace KvStore.Core.Node.Watches.Replicas;
 /// <summary>
 /// The number by which a position names its feed: the index at which the watcher's listing began, encrypted with a key
 /// of the log. So a watcher cannot move its position back to changes from before it came, which its token may never
-/// have had the right to read. The node keeps nothing for a watcher. The cipher is a Feistel network over XXH3.
+/// have had the right to read. The node keeps nothing for a watcher. The cipher is a Feistel network over XXH3,
+/// because each poll opens a ticket for each partition, and a cryptographic hash would cost more than the poll.
 /// </summary>
 internal static class FeedTicket
 {

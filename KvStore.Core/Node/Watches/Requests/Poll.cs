@@ -103,13 +103,25 @@ internal sealed class Poll : IHeldPoll, IBarrierCompletion
     /// <summary>A partition that is not confirmed in half of the time is left out, so that the others still get their reply.</summary>
     private void BeginListings(FeedPosition[] positions)
     {
-        (_listings, _barriers) = ([], positions.Length);
         var deadlineNs = ThisNode.NowNs + ((_context.DeadlineNs - ThisNode.NowNs) / 2);
+        var round = positions.Length == 1 ? null : NodeRound.Plan(
+            _coordinator, _context with { DeadlineNs = deadlineNs }, ReadConsistency.Quorum,
+            positions.Select(position => new PartitionId(position.Partition)));
+        if (round is null) PostBarriers(positions, deadlineNs, isConfirmed: false);
+        else round.Start(() => PostBarriers(positions, deadlineNs, round.Holds()));
+    }
+
+    private void PostBarriers(FeedPosition[] positions, long deadlineNs, bool isConfirmed)
+    {
+        (_listings, _barriers) = ([], positions.Length);
         foreach (var position in positions)
         {
             var partition = new PartitionId(position.Partition);
             if (position.Feed != 0) Interlocked.Increment(ref ThisNode.Counters.WatchGaps);
-            var barrier = new ReadBarrier { Partition = partition, DeadlineNs = deadlineNs, Completion = this };
+            var barrier = new ReadBarrier
+            {
+                Partition = partition, DeadlineNs = deadlineNs, Completion = this, SkipsConfirmation = isConfirmed,
+            };
             if (!_coordinator.ShardOf(partition).TryPostRead(barrier)) OnBarrier(partition, BarrierVerdict.Expired, default);
         }
     }
