@@ -14,10 +14,12 @@ internal sealed class LateScanTests
     public void Many_scans_wait_for_each_other_and_those_that_are_late_are_not_begun()
     {
         using var cluster = new SimCluster(1).Led();
-        cluster.Await(cluster.Put(1, "key", "value")).Type.ShouldBe(FrameType.WriteReply);
+
+        // A smaller scan needs no worker.
+        cluster.Await(cluster.Put(1, "key", new string('v', 70_000))).Type.ShouldBe(FrameType.WriteReply);
         for (var node = 1; node <= 3; node++) cluster.SchedulerOf(node).LaneDelays["scans-0"] = 100 * Millisecond;
         var scans = Enumerable.Range(0, 30).Select(_ => Scan(cluster, timeoutMs: 1_000)).ToList();
-        cluster.Await(cluster.Put(1, "key", "other")).Type.ShouldBe(FrameType.WriteReply, "writes do not wait for scans");
+        cluster.Await(cluster.Put(1, "other", "value")).Type.ShouldBe(FrameType.WriteReply, "writes do not wait for scans");
         scans.Count(scan => scan.IsDone).ShouldBeLessThan(5);
         cluster.World.RunFor(4_000 * Millisecond);
         scans.Count(scan => scan.Type == FrameType.ScanReply).ShouldBeInRange(1, 15);
