@@ -97,8 +97,10 @@ internal static class Transition
     /// <param name="feature">The subject of a sentence, in the plural.</param>
     public static void RequireLevel(Topology topology, byte level, string feature)
     {
-        if (topology.Level.Number >= level) return;
-        throw new ChangeRefusedException(
-            $"{feature} need feature level {level}: upgrade all nodes, and run 'sudo kvctl cluster finalize-upgrade'");
+        if (topology.Level.Number < level) throw new ChangeRefusedException(LevelRefusal(level, feature));
     }
+
+    /// <inheritdoc cref="RequireLevel"/>
+    public static string LevelRefusal(byte level, string feature) =>
+        $"{feature} need feature level {level}: upgrade all nodes, and run 'sudo kvctl cluster finalize-upgrade'";
 }

@@ -26,7 +26,8 @@ internal sealed class ApiAdmission(ApiContext node)
     /// <summary>Reads, leases and locks always pass.</summary>
     public static bool Covers(Route route) =>
         ReferenceEquals(route, WriteRoutes.Put) || ReferenceEquals(route, WriteRoutes.Delete)
-        || ReferenceEquals(route, WriteRoutes.Add) || ReferenceEquals(route, BatchRoute.Route);
+        || ReferenceEquals(route, WriteRoutes.Add) || ReferenceEquals(route, BatchRoute.Route)
+        || ReferenceEquals(route, WriteRoutes.Expire) || ReferenceEquals(route, WriteRoutes.Persist);
 
     /// <summary>Whether a write has waited too long in an overloaded pipeline.</summary>
     public bool TryShed(ApiConnection connection, long bodyBytes) => _window.Writes >= MinWrites

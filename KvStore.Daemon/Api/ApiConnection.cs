@@ -42,6 +42,9 @@ internal sealed class ApiConnection : ClientConnection, ICaller
     /// <summary>The memory of the current request.</summary>
     public MemoryReservation Reservation { get; }
 
+    /// <summary>The arrays of the current request.</summary>
+    public PooledMemory Pooled { get; } = new();
+
     /// <summary>Whether the node has refused the current request for overload, and so has counted it.</summary>
     public bool WasRefusedByNode { get; set; }
 
@@ -99,6 +102,7 @@ internal sealed class ApiConnection : ClientConnection, ICaller
     public void OnAnswered()
     {
         Reservation.ReleaseAll();
+        Pooled.Return();
         _phase = Phase.Idle;
     }
 

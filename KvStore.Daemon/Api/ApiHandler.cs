@@ -35,6 +35,7 @@ internal sealed class ApiHandler(
         {
             var response = await AnswerAsync(exchange, connection);
             connection.Reservation.ReleaseAll();
+            connection.Pooled.Return(kept: response.Body.Span);
 
             // The response to a write is sent in any case, because it must not become a refusal.
             if (!connection.Reservation.TryAdd(response.Body.Length) && !IsWrite(exchange)) response = Failure(exchange, ApiErrors.NoMemory());

@@ -67,6 +67,14 @@ internal sealed class ApiRequest : IDisposable
 
     public long ElapsedUs => (long)Stopwatch.GetElapsedTime(_started).TotalMicroseconds;
 
+    /// <summary>Whether Accept names <see cref="RecordColumns"/>, and ranks no form of JSON higher.</summary>
+    public bool WantsColumns => QualityOf(RecordColumns.MediaType) is > 0 and var quality
+        && !(QualityOf(Success.Json) > quality || QualityOf(Success.JsonLines) > quality);
+
+    private IList<MediaTypeHeaderValue> Accepted => field ??=
+        _exchange.Header("Accept") is { } accept and not "*/*"
+        && MediaTypeHeaderValue.TryParseList([accept], out var ranges) ? ranges : Array.Empty<MediaTypeHeaderValue>();
+
     private bool IsDefaultRead => _route.Parameters.Any(parameter => parameter.Name == Parameters.Read.Name)
         && Bytes(Parameters.Read) is null && Bytes(Parameters.Wait) is null;
 
@@ -106,16 +114,9 @@ internal sealed class ApiRequest : IDisposable
     /// </summary>
     public bool PrefersJsonTo(string type)
     {
-        if (_exchange.Header("Accept") is not ({ } field and not "*/*")) return false;
-        if (!MediaTypeHeaderValue.TryParseList([field], out var ranges)) return false;
-
         // A wildcard with a low quality is a default of some libraries too, and their users expect the usual type.
         var usual = QualityOf(type) ?? ((QualityOf("application/*") ?? QualityOf("*/*")) > 0 ? 1 : 0);
         return QualityOf(Success.Json) > usual;
-
-        double? QualityOf(string name) => ranges
-            .Where(range => range.MediaType.Equals(name, StringComparison.OrdinalIgnoreCase))
-            .Max(range => (double?)(range.Quality ?? 1));
     }
 
     /// <summary>Turns JSON lines into an array, if the client prefers that.</summary>
@@ -194,6 +195,11 @@ internal sealed class ApiRequest : IDisposable
             $"Kvd-Change must be ID:KEYS, and may go on with a space and a message of up to {Author.MaxMessageBytes} bytes",
             $"ID is {ChangeStamp.ExpectedId}, and KEYS the number of keys of all its requests, from 1 to {ChangeStamp.MaxKeys}");
     }
+
+    /// <summary>Returns null if Accept does not name the media type.</summary>
+    private double? QualityOf(string type) => Accepted
+        .Where(range => range.MediaType.Equals(type, StringComparison.OrdinalIgnoreCase))
+        .Max(range => (double?)(range.Quality ?? 1));
 
     /// <summary>Makes room for a body of so many bytes, and returns the size of that room.</summary>
     private long Reserve(long bytes, long reserved)

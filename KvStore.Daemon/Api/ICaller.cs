@@ -16,5 +16,8 @@ internal interface ICaller
     /// <summary>Takes the memory of the answers. It may be null while only polls run.</summary>
     MemoryReservation? Reservation { get; }
 
+    /// <summary>Null if a response may outlive the caller's request.</summary>
+    PooledMemory? Pooled { get; }
+
     bool AwaitsAnswer(bool isPoll);
 }

@@ -58,6 +58,11 @@ internal sealed class NodeCalls(ApiContext node, ICaller caller, Principal princ
     public Task<ScanPage> ScanAsync(ScanRequest scan, bool isKept = true) =>
         Send(new OtherRequest(FrameType.Scan, scan.Encode), FrameType.ScanReply, ScanReply.Decode, isKept: isKept);
 
+    /// <summary>The page is valid until the route has returned.</summary>
+    public Task<ScanPage> ListAsync(ScanRequest scan) => caller.Pooled is { } pooled
+        ? Send(new OtherRequest(FrameType.Scan, scan.Encode), FrameType.ScanReply, pooled.DecodePage)
+        : ScanAsync(scan);
+
     /// <param name="isKept">Whether the page takes memory until the request ends.</param>
     public Task<KeyHistoryReply> HistoryAsync(KeyHistoryRequest request, bool isKept = true) => Send(
         new OtherRequest(FrameType.KeyHistory, request.Encode), FrameType.KeyHistoryReply, KeyHistoryReply.Decode, isKept: isKept);
@@ -100,6 +105,18 @@ internal sealed class NodeCalls(ApiContext node, ICaller caller, Principal princ
         if (bytes > SmallBytes) await node.Worker.SwitchTo(caller.Address.Host);
     }
 
+    /// <summary>Returns a buffer for the body of the response, which the caller must not dispose.</summary>
+    public FrameBuffer NewBody() => caller.Pooled?.NewBuffer() ?? new FrameBuffer();
+
+    /// <summary>Reserves the memory for rendering a body of this size.</summary>
+    /// <exception cref="KvException">There is no memory for it now.</exception>
+    public async ValueTask ReserveAsync(long bytes)
+    {
+        if (bytes <= SmallBytes) return;
+        await LeaveLoopForAsync(bytes);
+        Reserve(bytes);
+    }
+
     /// <summary>Reserves the memory for rendering keys and values as JSON, which may take six times their size.</summary>
     /// <param name="copies">How many copies of the JSON the caller makes.</param>
     /// <param name="mayBeCompact">Whether the caller can set <see cref="DocumentWriter.IsCompact"/>.</param>
@@ -119,7 +136,7 @@ internal sealed class NodeCalls(ApiContext node, ICaller caller, Principal princ
             {
                 Advice = "read it with format=raw, and list with keys_only=true",
             };
-        if (caller.Reservation?.TryAdd(needed) != true) throw ApiErrors.NoMemory();
+        Reserve(needed);
         return isCompact;
 
         long Needed(bool isCompact) =>
@@ -132,6 +149,11 @@ internal sealed class NodeCalls(ApiContext node, ICaller caller, Principal princ
 
     ValueTask<ChangesReply> IPollTransport.PollAsync(ChangesRequest poll) =>
         new(Send(new OtherRequest(FrameType.Changes, poll.Encode), FrameType.ChangesReply, ChangesReply.Decode, poll.WaitMs));
+
+    private void Reserve(long bytes)
+    {
+        if (caller.Reservation?.TryAdd(bytes) != true) throw ApiErrors.NoMemory();
+    }
 
     private async ValueTask<ReadResult> GetAsync(SingleGet get)
     {

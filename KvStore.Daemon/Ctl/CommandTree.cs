@@ -37,8 +37,8 @@ internal sealed class CommandTree
         Global.AddTo(Root);
         Add(
             HelpHeading.Data, new PutCommand(), new GetCommand(), new DeleteCommand(), new AddCommand(),
-            new ScanCommand(), new BatchCommand(), new OutcomeCommand(), new ExportCommand(), new ImportCommand(),
-            new SyncCommand(), new CopyCommand(), new EditCommand(), History(), new UndoCommand(),
+            new ExpireCommand(), new ScanCommand(), new BatchCommand(), new OutcomeCommand(), new ExportCommand(),
+            new ImportCommand(), new SyncCommand(), new CopyCommand(), new EditCommand(), History(), new UndoCommand(),
             new RollbackCommand(), Conflicts());
         Add(
             HelpHeading.Services, new ExecCommand(), new WatchCommand(), new ServicesCommand(), new LockCommand(),

@@ -78,6 +78,9 @@ internal static class ExitCode
         _ => Refused,
     };
 
+    /// <summary>The exit status of a write of keys, where only a key can be missing.</summary>
+    public static int OfWrite(RequestError error) => error.Code == KvError.NotFound ? NotFound : Of(error);
+
     /// <summary>No status: kvctl dies of this signal.</summary>
     public static int BySignal(int signal) => -signal;
 

@@ -39,6 +39,7 @@ internal static class BatchOperations
     private static WriteOperation Parse(JsonElement operation)
     {
         WriteKind? kind = null;
+        var (persists, keepsTtl) = (false, false);
         byte[]? key = null;
         JsonProperty? value = null;
         var (ttlMs, lease, returnsPrevious) = (0L, 0UL, false);
@@ -51,6 +52,7 @@ internal static class BatchOperations
             {
                 case "op":
                     kind = KindOf(JsonFields.Text(field));
+                    persists = field.Value.ValueEquals("persist");
                     break;
                 case "key":
                     key = JsonFields.Bytes(field);
@@ -72,6 +74,9 @@ internal static class BatchOperations
                     if (!MomentText.TryParse(JsonFields.Text(field), out expiresAtMs) || expiresAtMs <= 0)
                         throw new FormatException("\"expires_at\" must be a time such as \"2031-12-24T18:00:00Z\"");
                     break;
+                case "keep_ttl":
+                    keepsTtl = Flag(field);
+                    break;
                 case "lease":
                     lease = LeaseIds.Parse(JsonFields.Text(field)) ?? throw new FormatException($"\"lease\" must be {LeaseIds.Expected}");
                     break;
@@ -84,16 +89,28 @@ internal static class BatchOperations
                     returnsPrevious = Flag(field);
                     break;
                 default:
-                    throw JsonFields.Unknown(field, "op, key, value, min, max, ttl, expires_at, lease, if_absent, if_present, if_version, print_old");
+                    throw JsonFields.Unknown(field, "op, key, value, min, max, ttl, expires_at, keep_ttl, lease, "
+                        + "if_absent, if_present, if_version, print_old");
             }
         }
 
         if (conditions is [var first, var second, ..]) throw new FormatException($"\"{first.Field}\" and \"{second.Field}\" cannot be used together");
         if (lease != 0 && (kind != WriteKind.Put || ttlMs != 0)) throw new FormatException("only a put without \"ttl\" has a \"lease\"");
-        if (expiresAtMs != 0 && (kind != WriteKind.Put || ttlMs != 0 || lease != 0))
-            throw new FormatException("only a put without \"ttl\" and \"lease\" has \"expires_at\"");
+        if (expiresAtMs != 0 && (kind is not (WriteKind.Put or WriteKind.Expire) || ttlMs != 0 || lease != 0))
+            throw new FormatException("only a put or an expire without \"ttl\" and \"lease\" has \"expires_at\"");
+        var expires = ttlMs != 0 || expiresAtMs != 0;
+        if (keepsTtl && (kind != WriteKind.Put || expires || lease != 0))
+            throw new FormatException("only a put without \"ttl\", \"expires_at\" and \"lease\" has \"keep_ttl\"");
+        if (kind == WriteKind.Expire && expires == persists)
+            throw new FormatException("an expire needs \"ttl\" or \"expires_at\", and a persist has neither");
         var parsed = Checked(kind, key, value, bounds, (ulong)ttlMs, conditions.FirstOrDefault().Condition);
-        return parsed with { Lease = lease, ExpiresAtMs = (ulong)expiresAtMs, ReturnsPrevious = returnsPrevious };
+        return parsed with
+        {
+            Lease = lease,
+            ExpiresAtMs = (ulong)expiresAtMs,
+            KeepsTtl = keepsTtl,
+            ReturnsPrevious = returnsPrevious,
+        };
     }
 
     private static WriteOperation Checked(
@@ -107,6 +124,9 @@ internal static class BatchOperations
             _ when bounds != default => throw new FormatException("only an add has \"min\" or \"max\""),
             WriteKind.Put => new WriteOperation(
                 known, key, JsonFields.RequiredValue(value is { } bytes ? JsonFields.Bytes(bytes) : null, key)),
+            WriteKind.Expire => value is null
+                ? new WriteOperation(known, key)
+                : throw new FormatException("an expire or a persist has no \"value\""),
             _ when value is not null || ttlMs != 0 =>
                 throw new FormatException($"a {(known == WriteKind.Check ? "check" : "delete")} has neither \"value\" nor \"ttl\""),
             WriteKind.Check when condition == WriteCondition.None =>
@@ -122,7 +142,10 @@ internal static class BatchOperations
         "delete" => WriteKind.Delete,
         "add" => WriteKind.Add,
         "check" => WriteKind.Check,
-        _ => throw new FormatException($"\"op\" must be \"put\", \"delete\", \"add\" or \"check\", not \"{JsonFields.Shown(word)}\""),
+        "expire" or "persist" => WriteKind.Expire,
+        _ => throw new FormatException(
+            "\"op\" must be \"put\", \"delete\", \"add\", \"check\", \"expire\" or \"persist\", "
+            + $"not \"{JsonFields.Shown(word)}\""),
     };
 
     /// <summary>

@@ -19,21 +19,27 @@ internal static class JsonFields
     /// <summary>A key or a value: a string, or what documents print for one.</summary>
     public static byte[] Bytes(JsonProperty field)
     {
-        if (field.Value.ValueKind == JsonValueKind.String) return Bytes(field.Value);
-        if (field.Value.ValueKind == JsonValueKind.Object && field.Value.EnumerateObject().ToArray() is [{ Value.ValueKind: JsonValueKind.String } only])
-        {
-            if (only.NameEquals("utf8")) return Bytes(only.Value);
-            if (only.NameEquals("base64")) return Base64(only);
-        }
+        var text = JsonMarshal.GetRawUtf8Value(field.Value);
+        var reader = new Utf8JsonReader(text);
+        return TryReadBytes(ref reader) ?? throw NotBytes(field.Name, text);
+    }
 
-        var found = Shown(field.Value.GetRawText());
-        throw new FormatException($"\"{field.Name}\" must be a string, {{\"utf8\":\"...\"}} or {{\"base64\":\"...\"}}, not {found}");
+    /// <summary>As <see cref="Bytes(JsonProperty)"/>, for the field at whose name the reader stands.</summary>
+    /// <param name="text">All that the reader reads.</param>
+    public static byte[] NextBytes(ref Utf8JsonReader reader, ReadOnlySpan<byte> text, string name)
+    {
+        var start = reader;
+        if (TryReadBytes(ref reader) is { } bytes) return bytes;
+        start.Read();
+        var at = (int)start.TokenStartIndex;
+        start.Skip();
+        throw NotBytes(name, text[at..(int)start.BytesConsumed]);
     }
 
     public static byte[] Base64(JsonProperty field) =>
         field.Value.ValueKind == JsonValueKind.String && field.Value.TryGetBytesFromBase64(out var bytes)
             ? bytes
-            : throw new FormatException($"\"{field.Name}\" is not a string in base64");
+            : throw NotBase64(field.Name);
 
     public static byte[] RequiredKey(byte[]? key) => key?.Length switch
     {
@@ -57,15 +63,40 @@ internal static class JsonFields
         key.Length <= NamedBytes ? $"'{KeyText.Display(key)}'" : $"'{KeyText.Display(key[..NamedBytes])}...'";
 
     /// <param name="known">The fields that there are.</param>
-    public static FormatException Unknown(JsonProperty field, string known) => new($"unknown field \"{Shown(field.Name)}\": {known}");
+    public static FormatException Unknown(JsonProperty field, string known) => Unknown(field.Name, known);
+
+    /// <inheritdoc cref="Unknown(JsonProperty, string)"/>
+    public static FormatException Unknown(string name, string known) =>
+        new($"unknown field \"{Shown(name)}\": {known}");
 
     /// <summary>A text of the input, as a message repeats it.</summary>
     public static string Shown(string text) => KeyText.Display(Encoding.UTF8.GetBytes(EscapedText.Shortened(text)));
 
-    /// <summary>A text without escapes is taken as it stands, which is most of what an import reads.</summary>
-    private static byte[] Bytes(JsonElement text)
+    /// <summary>Reads the next value. Returns null if it has none of the three forms.</summary>
+    private static byte[]? TryReadBytes(ref Utf8JsonReader reader)
     {
-        var raw = JsonMarshal.GetRawUtf8Value(text)[1..^1];
-        return raw.Contains((byte)'\\') ? Encoding.UTF8.GetBytes(text.GetString()!) : raw.ToArray();
+        if (Next(ref reader) == JsonTokenType.String) return Utf8Of(ref reader);
+        if (reader.TokenType != JsonTokenType.StartObject || Next(ref reader) != JsonTokenType.PropertyName)
+            return null;
+        var isText = reader.ValueTextEquals("utf8"u8);
+        if (!(isText || reader.ValueTextEquals("base64"u8)) || Next(ref reader) != JsonTokenType.String) return null;
+        var value = reader;
+        return Next(ref reader) != JsonTokenType.EndObject ? null
+            : isText ? Utf8Of(ref value)
+            : value.TryGetBytesFromBase64(out var bytes) ? bytes
+            : throw NotBase64("base64");
     }
+
+    private static JsonTokenType Next(ref Utf8JsonReader reader) =>
+        reader.Read() ? reader.TokenType : JsonTokenType.None;
+
+    /// <summary>A text without escapes is taken as it stands, which is most of what an import reads.</summary>
+    private static byte[] Utf8Of(ref Utf8JsonReader text) =>
+        text.ValueIsEscaped ? Encoding.UTF8.GetBytes(text.GetString()!) : text.ValueSpan.ToArray();
+
+    private static FormatException NotBytes(string name, ReadOnlySpan<byte> found) => new(
+        $"\"{name}\" must be a string, {{\"utf8\":\"...\"}} or {{\"base64\":\"...\"}}, "
+        + $"not {Shown(Encoding.UTF8.GetString(found))}");
+
+    private static FormatException NotBase64(string name) => new($"\"{name}\" is not a string in base64");
 }

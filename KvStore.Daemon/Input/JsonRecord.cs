@@ -9,22 +9,30 @@ namespace KvStore.Daemon.Input;
 /// <param name="IsInArray">It is an element of an array.</param>
 internal readonly record struct JsonRecord(ReadOnlyMemory<byte> Text, long Line, bool IsInEtcdResponse, bool IsInArray)
 {
+    public const string RepeatedField = "a field appears twice";
+
     private static readonly JsonDocumentOptions s_options = new() { AllowDuplicateProperties = false };
 
     /// <param name="interpret">Throws a <see cref="FormatException"/> for an invalid record.</param>
     /// <exception cref="FormatException">It names the line and the cause.</exception>
-    public T As<T>(Func<JsonElement, T> interpret)
+    public T As<T>(Func<JsonElement, T> interpret) => Read(text =>
+    {
+        using var document = JsonDocument.Parse(text, s_options);
+        return interpret(document.RootElement);
+    });
+
+    /// <inheritdoc cref="As"/>
+    public T Read<T>(Func<ReadOnlyMemory<byte>, T> interpret)
     {
         try
         {
-            using var document = JsonDocument.Parse(Text, s_options);
-            return interpret(document.RootElement);
+            return interpret(Text);
         }
         catch (Exception e) when (e is FormatException or JsonException or InvalidOperationException)
         {
             var cause = e switch
             {
-                JsonException => "a field appears twice",
+                JsonException => RepeatedField,
                 InvalidOperationException => "a \\u escape is half of a surrogate pair; write binary data as {\"base64\":\"...\"}",
                 _ => e.Message,
             };

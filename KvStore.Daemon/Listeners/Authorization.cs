@@ -38,6 +38,10 @@ internal static class Authorization
         }
     }
 
+    /// <summary>Whether a get of this key alone would be allowed.</summary>
+    public static bool MayGet(AccessToken token, ReadOnlySpan<byte> key) =>
+        token.Allows(AccessRole.Read) && DenialOf(token, key) is null;
+
     private static string? RefusalOf(AccessToken token, FrameType type, ReadOnlySpan<byte> body)
     {
         var role = RequestTypes.Find(type)?.Role;

@@ -12,17 +12,31 @@ namespace KvStore.Daemon.Reporting;
 /// </summary>
 internal sealed class DocumentWriter : IDisposable
 {
+    /// <summary>The last millisecond of the year 9999, the end of what the calendar type holds.</summary>
+    public const long MaxUnixMs = 253_402_300_799_999;
+
     /// <summary>A long value is written in segments. Otherwise the writer would take twelve times its size, in case every byte needs an escape.</summary>
     private const int SegmentBytes = 16 << 10;
 
     // Everything JSON itself allows stays as it is: the output is for files and pipes, not for HTML pages.
     private static readonly JsonWriterOptions s_options = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 
-    private readonly ArrayBufferWriter<byte> _bytes = new(512);
+    /// <summary>The bytes that add to the size of a text in JSON.</summary>
+    private static readonly SearchValues<byte> s_escaped =
+        SearchValues.Create([.. Enumerable.Range(0, 256).Select(next => (byte)next).Where(next => GrowthOf(next) > 0)]);
+
+    /// <summary>The writer of this thread's last document. A new one costs more than a small document does.</summary>
+    [ThreadStatic]
+    private static (ArrayBufferWriter<byte> Bytes, Utf8JsonWriter Json)? t_spare;
+
+    private readonly ArrayBufferWriter<byte> _bytes;
+    private bool _isDisposed;
 
     public DocumentWriter(string schema, bool ok)
     {
-        Json = new Utf8JsonWriter(_bytes, s_options);
+        _bytes = t_spare?.Bytes ?? new(512);
+        Json = t_spare?.Json ?? new(_bytes, s_options);
+        t_spare = null;
         Json.WriteStartObject();
         Json.WriteString("schema", schema);
         Json.WriteBoolean("ok", ok);
@@ -33,13 +47,16 @@ internal sealed class DocumentWriter : IDisposable
     /// <summary>Whether long values are in base64 even if they are text, whose escapes may take more room.</summary>
     public bool IsCompact { get; init; }
 
-    /// <summary>Ends the document and gives its bytes, a line feed last.</summary>
+    /// <summary>A large document keeps its buffer, so that it is not copied.</summary>
+    private bool IsReusable => _bytes.Capacity <= SegmentBytes;
+
+    /// <summary>Ends the document and gives its bytes, a line feed last. They outlive the writer.</summary>
     public ReadOnlyMemory<byte> Finish()
     {
         Json.WriteEndObject();
         Json.Flush();
         _bytes.Write("\n"u8);
-        return _bytes.WrittenMemory;
+        return IsReusable ? _bytes.WrittenSpan.ToArray() : _bytes.WrittenMemory;
     }
 
     public DocumentWriter Text(string name, string? value)
@@ -103,9 +120,8 @@ internal sealed class DocumentWriter : IDisposable
     {
         if (!IsText(bytes, isCompact)) return (bytes.Length + 2L) / 3 * 4;
         long size = bytes.Length;
-
-        // A character of four bytes becomes two escapes.
-        foreach (var next in bytes) size += (char)next switch { '"' or '\\' or '\n' or '\r' or '\t' => 1, < ' ' or '\x7f' => 5, >= '\xf0' => 8, _ => 0 };
+        foreach (var next in bytes.IndexOfAny(s_escaped) is >= 0 and var first ? bytes[first..] : [])
+            size += GrowthOf(next);
         return size;
     }
 
@@ -136,15 +152,32 @@ internal sealed class DocumentWriter : IDisposable
         return this;
     }
 
-    public static string MomentText(long unixMs) =>
-        DateTimeOffset.FromUnixTimeMilliseconds(Math.Clamp(unixMs, 0, MaxUnixMs)).UtcDateTime
-            .ToString("yyyy-MM-dd'T'HH:mm:ss.fff'Z'", CultureInfo.InvariantCulture);
+    /// <summary>It cuts the round-trip format after the milliseconds, because a custom format is much slower.</summary>
+    public static string MomentText(long unixMs)
+    {
+        var moment = DateTimeOffset.FromUnixTimeMilliseconds(Math.Clamp(unixMs, 0, MaxUnixMs)).UtcDateTime;
+        return string.Concat(moment.ToString("O", CultureInfo.InvariantCulture).AsSpan(..^"0000Z".Length), "Z");
+    }
 
-    public void Dispose() => Json.Dispose();
+    public void Dispose()
+    {
+        if (_isDisposed) return;
+        _isDisposed = true;
+        Json.Reset();
+        if (!IsReusable) return;
+        _bytes.ResetWrittenCount();
+        t_spare = (_bytes, Json);
+    }
+
+    /// <summary>How many bytes an escape adds. A character of four bytes becomes two escapes.</summary>
+    private static int GrowthOf(byte next) => (char)next switch
+    {
+        '"' or '\\' or '\n' or '\r' or '\t' => 1,
+        < ' ' or '\x7f' => 5,
+        >= '\xf0' => 8,
+        _ => 0,
+    };
 
     private static bool IsText(ReadOnlySpan<byte> bytes, bool isCompact) =>
         !(isCompact && bytes.Length > SegmentBytes) && Utf8.IsValid(bytes);
-
-    // The last millisecond of the year 9999, the end of what the calendar type holds.
-    private const long MaxUnixMs = 253_402_300_799_999;
 }

@@ -46,7 +46,8 @@ internal static class WriteDocument
     }
 
     public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "An operation that was applied: a put, a delete, an add or a check.",
+        Schema, ok: true,
+        "An operation that was applied: a put, a delete, an add, a change of the expiry or a check.",
         [
             RecordFields.Key,
             new("outcome", Shape.OneOf("applied"), "outcome of the write"),

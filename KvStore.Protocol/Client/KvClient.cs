@@ -326,7 +326,14 @@ public sealed partial class KvClient : IKvClient, IAsyncDisposable, IDisposable
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<WriteResult> WriteAsync(WriteOperation operation, WriteOptions options, CancellationToken cancellation)
     {
-        operation = operation with { TtlMs = options.TtlMs, Condition = options.Condition, Lease = options.Lease, ReturnsPrevious = options.ReturnsPrevious };
+        operation = operation with
+        {
+            TtlMs = options.TtlMs,
+            Condition = options.Condition,
+            Lease = options.Lease,
+            KeepsTtl = options.KeepsTtl,
+            ReturnsPrevious = options.ReturnsPrevious,
+        };
         Require.Operation(operation);
         var deadline = DeadlineOf(options.Timeout);
         await EnsureConnectedAsync(deadline, Outcome.NotApplied, cancellation).ConfigureAwait(false);

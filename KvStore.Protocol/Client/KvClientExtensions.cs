@@ -64,6 +64,20 @@ public static partial class KvClientExtensions
         }
     }
 
+    /// <summary>
+    /// Gives a record a new time to live, and keeps its value. Returns false if the key has no record. See
+    /// <see cref="WriteOperation.Expire"/>.
+    /// </summary>
+    public static ValueTask<bool> ExpireAsync(
+        this IKvClient client, KvBytes key, TimeSpan ttl, WriteOptions options = default,
+        CancellationToken cancellation = default) =>
+        ChangeExpiryAsync(client, WriteOperation.Expire(key, ttl), options, cancellation);
+
+    /// <summary>Removes the expiry of a record, and keeps its value. Returns false if the key has no record.</summary>
+    public static ValueTask<bool> PersistAsync(
+        this IKvClient client, KvBytes key, WriteOptions options = default, CancellationToken cancellation = default) =>
+        ChangeExpiryAsync(client, WriteOperation.Persist(key), options, cancellation);
+
     /// <summary>Applies 1 to 1,000 operations atomically, and returns their results. The keys must share a partition: give them one {hash tag}.</summary>
     public static ValueTask<WriteResult[]> BatchAsync(
         this IKvClient client, IEnumerable<WriteOperation> operations, WriteOptions options = default, CancellationToken cancellation = default) =>
@@ -196,6 +210,20 @@ public static partial class KvClientExtensions
         T Current(ReadResult read) => read.Found && JsonValues.Decode(read.Value.Span, type, key) is { } stored ? stored
             : initial is not null ? initial()
             : throw new KvException(KvError.NotFound, $"'{key}' has no value to update: put one first, or pass '{nameof(initial)}'", Outcome.NotApplied);
+    }
+
+    private static async ValueTask<bool> ChangeExpiryAsync(
+        IKvClient client, WriteOperation change, WriteOptions options, CancellationToken cancellation)
+    {
+        try
+        {
+            var results = await client.BatchAsync([change], options, cancellation).ConfigureAwait(false);
+            return results is [_, ..] ? true : throw Require.NoResult(nameof(client.BatchAsync));
+        }
+        catch (KvException failure) when (failure is { Code: KvError.NotFound, Outcome: Outcome.NotApplied })
+        {
+            return false;
+        }
     }
 
     /// <param name="method">The extension has the name of the method that it calls.</param>

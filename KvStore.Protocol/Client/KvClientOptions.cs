@@ -125,6 +125,9 @@ public readonly record struct WriteOptions(
     /// <summary>The lease to which a put attaches its key: see <see cref="KvLease.Id"/>. 0 = none. Strong writes only.</summary>
     public ulong Lease { get; init; }
 
+    /// <inheritdoc cref="WriteOperation.KeepsTtl"/>
+    public bool KeepsTtl { get; init; }
+
     /// <summary>Whether the result has <see cref="WriteResult.Previous"/>, which may have up to 64 KiB. Strong writes only.</summary>
     public bool ReturnsPrevious { get; init; }
 }

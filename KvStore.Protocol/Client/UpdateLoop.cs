@@ -60,6 +60,8 @@ internal static class UpdateLoop
     private static WriteOperation Replacement(ReadOnlyMemory<byte> key, in ReadResult read, ReadOnlyMemory<byte> value, in WriteOptions options)
     {
         var put = new WriteOperation(WriteKind.Put, key, value, Condition: read.Found ? WriteCondition.IfRevision(read.Revision) : WriteCondition.IfAbsent);
-        return read.Found && options is { TtlMs: 0, Lease: 0 } ? put with { ExpiresAtMs = read.ExpiresAtMs ?? 0, Lease = read.Lease } : put;
+        return read.Found && options is { TtlMs: 0, Lease: 0, KeepsTtl: false }
+            ? put with { ExpiresAtMs = read.ExpiresAtMs ?? 0, Lease = read.Lease }
+            : put;
     }
 }

@@ -35,7 +35,7 @@ internal readonly record struct ChangeStamp(string Id, int Keys)
     /// <summary>Returns each key that the operations may change, once.</summary>
     public static ReadOnlyMemory<byte>[] KeysOf(IEnumerable<WriteOperation> operations) =>
     [
-        .. operations.Where(operation => operation.Kind is WriteKind.Put or WriteKind.Delete or WriteKind.Add)
+        .. operations.Where(operation => operation.ChangesRecord)
             .Select(operation => operation.Key).Distinct(KeyComparer.Instance),
     ];
 

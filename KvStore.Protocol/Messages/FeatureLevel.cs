@@ -31,6 +31,9 @@ public sealed record FeatureLevel(byte Number, string Release)
     /// <summary>The level whose nodes let the readers of a prefix use its <see cref="Services.TurnKey"/>.</summary>
     internal const byte DerivedTurns = 8;
 
+    /// <summary>The level of <see cref="WriteKind.Expire"/> and <see cref="WriteOperation.KeepsTtl"/>.</summary>
+    internal const byte ExpiryChanges = 8;
+
     /// <summary>What to do about a node below the <see cref="Floor"/>.</summary>
     internal static string FloorRemedy =>
         $"Stop all nodes, and then start them with this release. Or upgrade them to {Floor.Release}.0 first";

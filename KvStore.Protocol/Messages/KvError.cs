@@ -52,7 +52,7 @@ public enum KvError : ushort
     /// <summary>The record does not meet the condition of the write.</summary>
     ConditionFailed = 14,
 
-    /// <summary>The named node, operation or write does not exist. An absent key is no error.</summary>
+    /// <summary>No such node, operation or write. An absent key fails only a change of its expiry (status 3).</summary>
     NotFound = 15,
 
     /// <summary>The idempotency id belongs to another request.</summary>

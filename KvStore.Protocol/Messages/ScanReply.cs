@@ -58,19 +58,27 @@ internal static class ScanReply
 
     /// <summary>Copies the body once. Keys and values are slices of this copy.</summary>
     /// <exception cref="WireException">Truncated or malformed.</exception>
-    public static ScanPage Decode(ReadOnlySpan<byte> body)
+    public static ScanPage Decode(ReadOnlySpan<byte> body) =>
+        DecodeInPlace(body.ToArray(), static count => new ScanRecord[count]);
+
+    /// <summary>Keys, values and the cursor are slices of the body.</summary>
+    /// <param name="allocate">Returns room for exactly so many records.</param>
+    /// <exception cref="WireException">Truncated or malformed.</exception>
+    public static ScanPage DecodeInPlace(ReadOnlyMemory<byte> body, Func<int, ArraySegment<ScanRecord>> allocate)
     {
-        var copy = body.ToArray();
-        var reader = WireReader.OpenAtEnd(copy);
-        var records = new List<ScanRecord>();
-        while (reader.ReadUInt32() is > 0 and var length)
+        var count = 0;
+        for (var counter = WireReader.OpenAtEnd(body.Span); !counter.ReadBytes32().IsEmpty;)
         {
-            if (records.Count == Limits.ScanRecords) throw new WireException(WireError.Malformed, $"a page of more than {Limits.ScanRecords} records");
-            var start = reader.Position;
-            records.Add(RecordIn(copy.AsMemory(start, reader.ReadBytes((int)Math.Min(length, int.MaxValue)).Length)));
+            if (++count > Limits.ScanRecords)
+                throw new WireException(WireError.Malformed, $"a page of more than {Limits.ScanRecords} records");
         }
 
-        return ReadTail(ref reader, copy, records);
+        var records = allocate(count);
+        var reader = WireReader.OpenAtEnd(body.Span);
+        foreach (ref var record in records.AsSpan())
+            record = RecordIn(body.Slice(reader.Position + sizeof(uint), reader.ReadBytes32().Length));
+        _ = reader.ReadUInt32();
+        return ReadTail(ref reader, body, records);
     }
 
     /// <summary>The size of an encoded record with its length field.</summary>
@@ -89,13 +97,13 @@ internal static class ScanReply
         return new ScanRecord(key, value, revision, expiresAtMs == 0 ? null : expiresAtMs) { Lease = record.ReadUInt64() };
     }
 
-    private static ScanPage ReadTail(ref WireReader reader, byte[] copy, List<ScanRecord> records)
+    private static ScanPage ReadTail(ref WireReader reader, ReadOnlyMemory<byte> body, ArraySegment<ScanRecord> records)
     {
         var flags = reader.ReadUInt8();
         var achieved = (ReadConsistency)reader.ReadUInt8();
         var stalenessMs = reader.ReadUInt64();
         var cursorLength = reader.ReadUInt16();
-        var cursor = copy.AsMemory(reader.Position, reader.ReadBytes(cursorLength).Length);
+        var cursor = body.Slice(reader.Position, reader.ReadBytes(cursorLength).Length);
         return new ScanPage
         {
             Records = records,

@@ -1,4 +1,6 @@
 using System.Globalization;
+using System.Text;
+using System.Text.Unicode;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
@@ -11,6 +13,9 @@ namespace KvStore.Protocol.Messages;
 public readonly record struct WireRevision(ulong Term, ulong Index, ulong Ticks, ushort Node)
 {
     public const int Size = 26;
+
+    /// <summary>No text form is longer.</summary>
+    internal const int MaxTextBytes = 70;
 
     public static readonly WireRevision None;
 
@@ -26,7 +31,19 @@ public readonly record struct WireRevision(ulong Term, ulong Index, ulong Ticks,
     /// <summary>The short form <c>term.index</c>.</summary>
     public string VersionText => string.Create(CultureInfo.InvariantCulture, $"{Term}.{Index}");
 
-    public override string ToString() => string.Create(CultureInfo.InvariantCulture, $"{Term}.{Index}@{WallMs}.{Logical}.n{Node}");
+    public override string ToString()
+    {
+        Span<byte> text = stackalloc byte[MaxTextBytes];
+        return Encoding.ASCII.GetString(text[..Format(text)]);
+    }
+
+    /// <summary>Writes the text form in ASCII, and returns its length.</summary>
+    /// <param name="text">It has at least <see cref="MaxTextBytes"/>.</param>
+    internal int Format(Span<byte> text)
+    {
+        Utf8.TryWrite(text, CultureInfo.InvariantCulture, $"{Term}.{Index}@{WallMs}.{Logical}.n{Node}", out var length);
+        return length;
+    }
 
     /// <summary>Reads the text form. Any other form is refused.</summary>
     public static bool TryParse(ReadOnlySpan<char> text, out WireRevision revision)

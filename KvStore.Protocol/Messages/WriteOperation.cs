@@ -15,6 +15,9 @@ public enum WriteKind : byte
     /// </summary>
     Check = 3,
 
+    /// <summary>See <see cref="WriteOperation.Expire"/> and <see cref="WriteOperation.Persist"/>.</summary>
+    Expire = 4,
+
     /// <summary>See <see cref="WriteOperation.Add(ReadOnlyMemory{byte}, long)"/>.</summary>
     Add = 5,
 
@@ -45,6 +48,15 @@ public readonly record struct WriteOperation(
     /// <summary>Whether the result has <see cref="WriteResult.Previous"/>.</summary>
     public bool ReturnsPrevious { get; init; }
 
+    /// <summary>
+    /// Whether a put keeps the record's expiry and lease, instead of having its own. A new record has neither. Strong
+    /// writes only.
+    /// </summary>
+    public bool KeepsTtl { get; init; }
+
+    /// <summary>Whether it may store or delete the record of its key.</summary>
+    internal bool ChangesRecord => Kind is WriteKind.Put or WriteKind.Delete or WriteKind.Add or WriteKind.Expire;
+
     /// <summary>Stores a value.</summary>
     /// <param name="ttl">Null = it never expires.</param>
     public static WriteOperation Put(KvBytes key, KvBytes value, WriteCondition condition = default, TimeSpan? ttl = null) =>
@@ -53,6 +65,18 @@ public readonly record struct WriteOperation(
     /// <summary>Deletes a key.</summary>
     public static WriteOperation Delete(KvBytes key, WriteCondition condition = default) =>
         new(WriteKind.Delete, key.Encode(nameof(key)), Condition: condition);
+
+    /// <summary>
+    /// Gives a record a new time to live and a new revision, and keeps its value. It fails with
+    /// <see cref="KvError.NotFound"/> if there is no record, and with <see cref="KvError.ConditionFailed"/> if the
+    /// record has a lease. Strong writes only.
+    /// </summary>
+    public static WriteOperation Expire(KvBytes key, TimeSpan ttl, WriteCondition condition = default) =>
+        new(WriteKind.Expire, key.Encode(nameof(key)), TtlMs: TtlMsOf(ttl), Condition: condition);
+
+    /// <summary>As <see cref="Expire"/>, but the record never expires.</summary>
+    public static WriteOperation Persist(KvBytes key, WriteCondition condition = default) =>
+        new(WriteKind.Expire, key.Encode(nameof(key)), Condition: condition);
 
     /// <summary>Changes nothing, but fails its batch unless the condition holds.</summary>
     public static WriteOperation Check(KvBytes key, WriteCondition condition) => new(WriteKind.Check, key.Encode(nameof(key)), Condition: condition);

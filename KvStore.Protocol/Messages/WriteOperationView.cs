@@ -21,6 +21,9 @@ internal enum OperationFlags : byte
     /// <summary>The result has the value that the key had before the operation.</summary>
     ReturnsPrevious = 4,
 
+    /// <summary>A put keeps the record's expiry and lease. It never comes with one of its own.</summary>
+    KeepsTtl = 16,
+
     /// <summary>
     /// The expiry of a request is a point in time already. It comes only with <see cref="Expiry"/>, and never in the log, where that is always so.
     /// </summary>
@@ -68,6 +71,8 @@ internal readonly ref partial struct WriteOperationView
 
     public bool ReturnsPrevious => (Flags & OperationFlags.ReturnsPrevious) != 0;
 
+    public bool KeepsTtl => (Flags & OperationFlags.KeepsTtl) != 0;
+
     /// <summary>The amount of an add, or the time to live of a grant in milliseconds. The operation must have no <see cref="Fault"/>.</summary>
     public long Number => BinaryPrimitives.ReadInt64LittleEndian(Value);
 
@@ -86,13 +91,17 @@ internal readonly ref partial struct WriteOperationView
     public bool IsOnLease => Kind is WriteKind.Grant or WriteKind.Revoke or WriteKind.Renew;
 
     /// <summary>Whether its effects or its result depend on stored values or on a lease.</summary>
-    public bool ReadsState => Kind > WriteKind.Check || (Flags & (OperationFlags.Lease | OperationFlags.ReturnsPrevious)) != 0;
+    public bool ReadsState => Kind > WriteKind.Check
+        || (Flags & (OperationFlags.Lease | OperationFlags.ReturnsPrevious | OperationFlags.KeepsTtl)) != 0;
 
     /// <summary>Says which parts of a known operation contradict each other, or is null. Such an operation enters no log.</summary>
     public string? Fault => Kind switch
     {
         _ when (Flags & OperationFlags.Lease) != 0 && Lease == 0 => "0 is not the id of a lease",
+        _ when KeepsTtl && (Kind != WriteKind.Put || LifetimeBytes > 0) =>
+            "only a put without a time to live and a lease keeps those of the record",
         WriteKind.Put => null,
+        WriteKind.Expire => Value.IsEmpty && Lease == 0 ? null : "a change of the expiry has no value and no lease",
         EtcdImportOperations.Put or EtcdImportOperations.Raise => EtcdImportOperations.FaultOf(this),
         WriteKind.Add when Bounds.Min > Bounds.Max => "the min of an add is above its max",
         WriteKind.Add => (Value.Length == sizeof(long) || HasBounds) && Lease == 0 ? null : "an add has an amount of 8 bytes, perhaps bounds, and no lease",
@@ -167,10 +176,11 @@ internal readonly ref partial struct WriteOperationView
 
     internal static void Write(
         ref WireWriter writer, WriteKind kind, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, ulong expiryMs, in WriteCondition condition,
-        bool isPointInTime = false, ulong lease = 0, bool returnsPrevious = false)
+        bool isPointInTime = false, ulong lease = 0, bool returnsPrevious = false, bool keepsTtl = false)
     {
         var flags = (expiryMs == 0 ? OperationFlags.None : isPointInTime ? OperationFlags.Expiry | OperationFlags.PointInTime : OperationFlags.Expiry)
             | (lease == 0 ? OperationFlags.None : OperationFlags.Lease) | (returnsPrevious ? OperationFlags.ReturnsPrevious : OperationFlags.None);
+        if (keepsTtl) flags |= OperationFlags.KeepsTtl;
         var lifetime = Math.Max(expiryMs, lease);
         writer.UInt8((byte)kind);
         writer.UInt8((byte)condition.Kind);
@@ -185,10 +195,11 @@ internal readonly ref partial struct WriteOperationView
     }
 
     private static bool IsKnownKind(WriteKind kind) =>
-        kind is (>= WriteKind.Put and <= WriteKind.Check) or (>= WriteKind.Add and <= WriteKind.Renew) or DeleteRange
+        kind is (>= WriteKind.Put and <= WriteKind.Renew) or DeleteRange
             or EtcdImportOperations.Put or EtcdImportOperations.Raise;
 
-    private static bool IsKnownFlags(OperationFlags flags) => (flags & ~OperationFlags.ReturnsPrevious)
+    private static bool IsKnownFlags(OperationFlags flags) =>
+        (flags & ~(OperationFlags.ReturnsPrevious | OperationFlags.KeepsTtl))
         is OperationFlags.None or OperationFlags.Expiry or (OperationFlags.Expiry | OperationFlags.PointInTime) or OperationFlags.Lease;
 
     private ulong LifetimeOf(OperationFlags flag) => (Flags & flag) != 0 && IsKnown ? BinaryPrimitives.ReadUInt64LittleEndian(Encoded[HeadBytes..]) : 0;

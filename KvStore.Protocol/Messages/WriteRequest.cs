@@ -47,7 +47,7 @@ internal static class WriteRequest
 
     internal static void Append(ref WireWriter writer, in WriteOperation operation) => WriteOperationView.Write(
         ref writer, operation.Kind, operation.Key.Span, operation.Value.Span, Math.Max(operation.TtlMs, operation.ExpiresAtMs), operation.Condition,
-        isPointInTime: operation.ExpiresAtMs > 0, operation.Lease, operation.ReturnsPrevious);
+        isPointInTime: operation.ExpiresAtMs > 0, operation.Lease, operation.ReturnsPrevious, operation.KeepsTtl);
 
     private static void Begin(ref WireWriter writer, WriteMode mode, bool perPartition, int count, ReadOnlySpan<byte> requestId)
     {

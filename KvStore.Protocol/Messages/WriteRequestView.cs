@@ -101,6 +101,8 @@ internal readonly ref partial struct WriteRequestView
         if (operation.Fault is { } contradiction) return RequestFault.Invalid(contradiction);
         if (operation.Kind == WriteKind.Grant && (!operation.Owner.IsEmpty || operation.Number > Limits.LongestLeaseMs))
             return RequestFault.Invalid(Limits.LeaseTtlRule);
+        if ((operation.Kind == WriteKind.Expire || operation.KeepsTtl) && Mode != WriteMode.Strong)
+            return RequestFault.Invalid("only a strong write can change or keep the expiry of a record");
         if (operation.ReadsState && Mode != WriteMode.Strong) return RequestFault.Invalid("add, leases and previous values need a strong write");
         if (operation.Kind == WriteKind.Check && Mode != WriteMode.Strong) return RequestFault.Invalid("a check needs a strong write");
         if ((operation.Flags & OperationFlags.Expiry) != 0 && operation.ExpiryMs == 0) return RequestFault.Invalid("a time to live is at least 1 ms");

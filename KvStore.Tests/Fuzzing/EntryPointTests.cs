@@ -33,6 +33,7 @@ internal sealed partial class EntryPointTests
         ["NodeData.Open"] = "opens store and log, each a target",
         ["LogReplay.Replay"] = "gets batches whose checksum was verified; through the target wal",
         ["LogScan.Run"] = "through the targets wal and wal-inspection",
+        ["PooledMemory.DecodePage"] = "passes a copy on to ScanReply.DecodeInPlace",
         ["RoundTrip"] = "passes bodies on to the decoders of messages",
         ["OsFileSystem.Open"] = "opens a path; the bytes are others' matter",
         ["OsFile.Read"] = "fills a buffer",

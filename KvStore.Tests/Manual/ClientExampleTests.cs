@@ -16,6 +16,8 @@ public sealed class ClientExampleTests
         True
         1
         {shop}/user/42
+        {shop}/log
+        {shop}/user/42
         n1 is Up
         n2 is Up
         n3 is Up

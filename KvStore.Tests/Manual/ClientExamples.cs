@@ -43,8 +43,14 @@ internal sealed class ClientExamples(TextWriter output)
         await kv.UpdateAsync("{shop}/log", log => (log ?? "") + "opened;");
         Console.WriteLine(await kv.TryAddAsync("{shop}/jobs/7", "mine"));    // True for one caller only
         Console.WriteLine(await kv.AddAsync("{shop}/visits", 1));            // the sum
+        await kv.ExpireAsync("{shop}/log", TimeSpan.FromHours(1));    // False if the key is absent
 
         await foreach (var record in kv.ScanRecordsAsync("{shop}/user/")) Console.WriteLine(record.KeyText);
+
+        var scan = new ScanRequest { Prefix = "{shop}/"u8.ToArray(), LimitRecords = 2 };
+        var page = await kv.ScanPageAsync(scan);
+        if (page.More) page = await kv.ScanPageAsync(scan with { Cursor = page.Cursor });
+        foreach (var record in page.Records) Console.WriteLine(record.KeyText);    // the second page
 
         var id = IdempotencyId.Of((ulong)DateTimeOffset.UtcNow.AddMinutes(10).ToUnixTimeMilliseconds(), Guid.NewGuid().ToByteArray());
         try

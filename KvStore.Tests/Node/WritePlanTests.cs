@@ -11,7 +11,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Node;
 
-/// <summary>Add, previous values and leases, on records in memory, and on records that only the disk has.</summary>
+/// <summary>Add, expiries, previous values and leases, on records in memory, and on those only on disk.</summary>
 [TestFixture(false)]
 [TestFixture(true)]
 internal sealed class WritePlanTests(bool isCold)
@@ -121,6 +121,95 @@ internal sealed class WritePlanTests(bool isCold)
     }
 
     [Test]
+    public void A_change_of_the_expiry_keeps_the_newest_value([Values(0, 5, 100_000)] int bytes)
+    {
+        var value = new string('v', bytes);
+        Apply(Put("k", "old") with { TtlMs = 10 });
+        var put = Apply(Put("k", value) with { TtlMs = 10 }).Current;
+        var changed = Apply(Expire("k", 500)).Current;
+        changed.ShouldNotBe(put);
+        (_store.Get("k"), InfoOf("k").ExpiresAtMs, InfoOf("k").Revision).ShouldBe((value, (long)_nowMs + 500, changed));
+        Apply(WriteOperation.Persist("k")).Applied.ShouldBeTrue();
+        (_store.Get("k"), InfoOf("k").ExpiresAtMs).ShouldBe((value, 0));
+    }
+
+    [Test]
+    public void A_change_of_the_expiry_revives_nothing_and_a_retry_fails_alike(
+        [Values("never written", "deleted", "expired", "deleted in the batch")] string fate, [Values] bool persists)
+    {
+        if (fate != "never written") Apply(Put("k", "v") with { TtlMs = fate == "expired" ? 1UL : 100 });
+        if (fate == "deleted") Apply(Delete("k"));
+        WriteOperation[] batch =
+        [
+            fate == "deleted in the batch" ? Delete("k") : Put("other", "x"),
+            persists ? WriteOperation.Persist("k") : Expire("k", 500),
+        ];
+        var outcome = ApplyOnce("id", batch);
+        (outcome.Applied, outcome.Failure, outcome.FailedAt).ShouldBe((false, OperationFailure.Absent, 1));
+        _store.Get("other").ShouldBeNull();
+        Apply(Put("k", "new"));
+        ApplyOnce("id", batch).ShouldBe(outcome);
+        InfoOf("k").ExpiresAtMs.ShouldBe(0);
+    }
+
+    [Test]
+    public void A_repeated_change_of_the_expiry_does_not_extend_it_again()
+    {
+        Apply(Put("k", "v"));
+        var first = ApplyOnce("id", Expire("k", 500)).Current;
+        var expiryMs = InfoOf("k").ExpiresAtMs;
+        _nowMs += 100;
+        (ApplyOnce("id", Expire("k", 500)).Current, InfoOf("k").ExpiresAtMs).ShouldBe((first, expiryMs));
+    }
+
+    [Test]
+    public void A_change_of_the_expiry_sees_its_condition_and_the_operations_before_it()
+    {
+        var old = Apply(Put("k", "old")).Current.Version;
+        Apply(Put("k", "new"), Expire("k", 500)).Applied.ShouldBeTrue();
+        (_store.Get("k"), InfoOf("k").ExpiresAtMs).ShouldBe(("new", (long)_nowMs + 500));
+        var late = Apply(WriteOperation.Persist("k", WriteCondition.IfVersion(old.Term.Value, old.Index.Value)));
+        (late.Applied, late.Failure).ShouldBe((false, OperationFailure.Condition));
+        Apply(WriteOperation.Persist("k") with { ExpiresAtMs = 1 }, Expire("k", 500)).Failure
+            .ShouldBe(OperationFailure.Absent);
+    }
+
+    [Test]
+    public void The_values_whose_expiry_changes_have_a_limit_together()
+    {
+        const int count = 256;
+        Apply(Put("k", new string('v', (Limits.BatchBytes / count) + 1)));
+        var outcome = Apply([.. Enumerable.Repeat(Expire("k", 500), count)]);
+        (outcome.Failure, outcome.FailedAt).ShouldBe((OperationFailure.KeptTooLarge, count - 1));
+    }
+
+    [Test]
+    public void A_put_keeps_only_the_expiry_of_a_live_record()
+    {
+        var keep = Put("k", "new") with { KeepsTtl = true };
+        Apply(Put("k", "old") with { TtlMs = 100 });
+        var expiryMs = InfoOf("k").ExpiresAtMs;
+        Apply(keep);
+        (_store.Get("k"), InfoOf("k").ExpiresAtMs).ShouldBe(("new", expiryMs));
+        _nowMs += 100;
+        Apply(keep with { Condition = WriteCondition.IfPresent }).Applied.ShouldBeFalse();
+        Apply(keep);
+        (_store.Get("k"), InfoOf("k").ExpiresAtMs).ShouldBe(("new", 0));
+    }
+
+    [Test]
+    public void A_record_stays_with_its_lease_whatever_is_done_to_its_expiry()
+    {
+        Apply(Grant(), Leased("k"));
+        Apply(Expire("k", 500)).Failure.ShouldBe(OperationFailure.Leased);
+        Apply(WriteOperation.Persist("k")).Failure.ShouldBe(OperationFailure.Leased);
+        Apply(Put("k", "new") with { KeepsTtl = true });
+        (_store.Get("k"), InfoOf("k").Lease).ShouldBe(("new", Lease));
+        Apply(Revoke());
+        _store.Get("k").ShouldBeNull();
+    }
+
+    [Test]
     public void Previous_values_have_a_limit_together()
     {
         Apply(Put("a", new string('a', Limits.PreviousBytes)), Put("b", "b"));
@@ -190,11 +279,21 @@ internal sealed class WritePlanTests(bool isCold)
 
     private static WriteOperation Add(string key, long amount) => WriteOperation.Add(Records.Key(key), amount);
 
+    private static WriteOperation Expire(string key, long ttlMs) =>
+        WriteOperation.Expire(key, TimeSpan.FromMilliseconds(ttlMs));
+
     private static WriteOperation Grant() => WriteOperation.Grant(Records.Key("name"), Lease, TimeSpan.FromSeconds(15));
 
     private static WriteOperation Renew() => WriteOperation.Renew(Records.Key("name"), Lease);
 
     private static WriteOperation Revoke() => WriteOperation.Revoke(Records.Key("name"), Lease);
+
+    private RecordInfo InfoOf(string key)
+    {
+        using var view = _store.Pin();
+        view.TryGet(Records.Key(key), includeOverlay: false, out var info).ShouldBeTrue();
+        return info;
+    }
 
     private PartitionStateMachine.Outcome Apply(params WriteOperation[] operations) => ApplyOnce(null, operations);
 

@@ -28,11 +28,15 @@ internal sealed record PlannedRecord(byte[]? Value, long ExpiresAtMs = 0, ulong 
 /// <param name="mayWait">Whether the thread may read from the disk.</param>
 internal sealed class PlannedRecords(PartitionStore store, HistoryPolicies policies, long nowMs, bool mayWait)
 {
+    /// <summary>The event loop copies at most so many bytes of stored values for one entry.</summary>
+    private const int MaxCopiedBytes = 64 << 10;
+
     private readonly List<Write> _writes = [];
 
     /// <summary>The deleted ranges, each with the number of writes before it.</summary>
     private readonly List<(int Position, DeletedKeys Keys)> _ranges = [];
     private int _keysInRanges;
+    private int _copiedBytes;
     private readonly Dictionary<ReadOnlyMemory<byte>, PlannedRecord?> _written = new(KeyComparer.Instance);
 
     private StagedEntry? _staged;
@@ -59,6 +63,16 @@ internal sealed class PlannedRecords(PartitionStore store, HistoryPolicies polic
     {
         if (_written.TryGetValue(key, out var record)) return record?.Value?.Length > maxValueBytes ? record with { Value = null } : record;
         return FindUnwritten(key, maxValueBytes);
+    }
+
+    /// <summary>As <see cref="Find(byte[], int)"/>, for a value that may be too large for the event loop.</summary>
+    public PlannedRecord? FindToCopy(byte[] key, int maxValueBytes)
+    {
+        if (mayWait) return Find(key, maxValueBytes);
+        var record = Find(key, Math.Min(maxValueBytes, MaxCopiedBytes - _copiedBytes));
+        _copiedBytes += record?.Value?.Length ?? 0;
+        NeedsDisk |= record is { Value: null };
+        return record;
     }
 
     /// <summary>As <see cref="Find(byte[], int)"/>, but of the entry's operations only the deletions of ranges count.</summary>

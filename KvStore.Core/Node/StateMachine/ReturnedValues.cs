@@ -19,6 +19,9 @@ internal enum OperationFailure : byte
     LeaseDenied = 10,
     LockHeld = 11,
     Evicted = 12,
+    Absent = 13,
+    Leased = 14,
+    KeptTooLarge = 15,
 }
 
 /// <summary>What one operation of a write returns. It is stored with the idempotency id: u16 position, u8 flags (1 sum, 2 previous), those fields.</summary>

@@ -87,7 +87,8 @@ internal sealed class WriteEntry : EntryHandler
     public static bool TakesSpace(ReadOnlySpan<byte> payload)
     {
         foreach (var operation in EntryOperations.Of(payload))
-            if (operation.Kind is WriteKind.Put or WriteKind.Add or WriteKind.Grant or EtcdImportOperations.Put)
+            if (operation.Kind is WriteKind.Put or WriteKind.Add or WriteKind.Expire or WriteKind.Grant
+                or EtcdImportOperations.Put)
                 return true;
         return false;
     }

@@ -31,6 +31,7 @@ internal sealed class WritePlan
     private PlannedLease? _lease;
     private (int Position, OperationFailure Reason)? _failure;
     private int _previousBytes;
+    private int _keptBytes;
     private LeaseCaller? _caller;
 
     private WritePlan(PlannedRecords records, EntryHeader header) => (_records, _header) = (records, header);
@@ -128,6 +129,7 @@ internal sealed class WritePlan
             WriteKind.Delete => Delete(key),
             WriteOperationView.DeleteRange => DeleteRange(operation),
             WriteKind.Add => Add(operation, key, out sum),
+            WriteKind.Expire => Expire(operation, key),
             WriteKind.Grant => _lease!.Grant(key, operation.Number, Encoding.ASCII.GetString(operation.Owner)),
             WriteKind.Renew => _lease!.Renew(key),
             WriteKind.Revoke => _lease!.Revoke(operation),
@@ -152,8 +154,24 @@ internal sealed class WritePlan
     {
         if (operation.Lease != 0 && _lease!.Attach(key) is { } failure) return failure;
         var value = EtcdImportOperations.StoredValue(operation.Kind, operation.Value).ToArray();
-        _records.Set(key, new PlannedRecord(value, (long)operation.ExpiryMs, operation.Lease));
+        _records.Set(key, operation.KeepsTtl && _records.Find(key, maxValueBytes: 0) is { } before
+            ? new PlannedRecord(value, before.ExpiresAtMs, before.Lease)
+            : new PlannedRecord(value, (long)operation.ExpiryMs, operation.Lease));
         if (operation.Kind != WriteKind.Put) _records.EtcdHistory.Import(key, EtcdImportOperations.OriginOf(operation));
+        return null;
+    }
+
+    /// <summary>
+    /// Stores the value again, so that readers, watches, histories and backups see a put. A record with a lease must
+    /// end with that lease, so it has no expiry to change.
+    /// </summary>
+    private OperationFailure? Expire(in WriteOperationView operation, byte[] key)
+    {
+        if (_records.FindToCopy(key, Limits.BatchBytes - _keptBytes) is not { } before) return OperationFailure.Absent;
+        if (before.Lease != 0) return OperationFailure.Leased;
+        if (before.Value is null) return OperationFailure.KeptTooLarge;
+        _keptBytes += before.Value.Length;
+        _records.Set(key, new PlannedRecord(before.Value, (long)operation.ExpiryMs));
         return null;
     }
 

@@ -39,7 +39,8 @@ internal static class ListRoute
         Successes =
         [
             new(200, "a line for each record or common prefix; in a delta, for each changed or deleted key",
-                (Success.JsonLines, [ScanDocument.Schema, PrefixDocument.Schema, DeletedDocument.Schema]))
+                (Success.JsonLines, [ScanDocument.Schema, PrefixDocument.Schema, DeletedDocument.Schema]),
+                (RecordColumns.MediaType, []))
             {
                 Headers =
                 [

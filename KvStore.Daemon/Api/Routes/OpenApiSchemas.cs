@@ -12,10 +12,11 @@ internal sealed class OpenApiSchemas
 {
     private const string Operation = """
         {"type": "object", "required": ["op", "key"], "properties": {
-          "op": {"type": "string", "enum": ["put", "delete", "add", "check"]},
+          "op": {"type": "string", "enum": ["put", "delete", "add", "check", "expire", "persist"]},
           "key": {"type": "string"},
           "value": {"type": "string", "description": "the text of a put, or the amount of an add"},
           "ttl": {"type": "string"},
+          "keep_ttl": {"type": "boolean", "description": "a put keeps the record's expiry and lease"},
           "lease": {"type": "string", "description": "a put attaches its key to the lease with this id"},
           "min": {"type": "string", "description": "an integer; an add fails if its sum would be below it"},
           "max": {"type": "string", "description": "an integer; an add fails if its sum would be above it"},

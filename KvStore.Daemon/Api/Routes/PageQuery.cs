@@ -41,6 +41,6 @@ internal sealed class PageQuery(ScanRequest scan) : ISharedQuery
     private async ValueTask<KeyListing> ListAsync(NodeCalls calls, ReadConsistency consistency)
     {
         var request = scan with { Consistency = consistency };
-        return new KeyListing(request, await calls.ScanAsync(request));
+        return new KeyListing(request, await calls.ListAsync(request));
     }
 }

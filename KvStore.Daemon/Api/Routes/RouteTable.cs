@@ -13,7 +13,8 @@ internal static class RouteTable
 
     public static IReadOnlyList<Route> All { get; } =
     [
-        GetRoute.Route, WriteRoutes.Put, WriteRoutes.Delete, ListRoute.Route, GetManyRoute.Route, WriteRoutes.Add, BatchRoute.Route,
+        GetRoute.Route, WriteRoutes.Put, WriteRoutes.Delete, ListRoute.Route, GetManyRoute.Route, WriteRoutes.Add,
+        WriteRoutes.Expire, WriteRoutes.Persist, BatchRoute.Route,
         LeaseRoutes.List, LeaseRoutes.Grant, LeaseRoutes.Renew, LeaseRoutes.Revoke, LockRoutes.Acquire, LockRoutes.Renew, LockRoutes.Release,
         HistoryRoutes.Get, HistoryRoutes.List, UndoRoutes.Commands, UndoRoutes.Plan, UsageRoutes.Sizes, UsageRoutes.Activity,
         ServicesRoute.Route, ChangesRoute.Route,

@@ -55,6 +55,8 @@ internal sealed class SharedRead(ApiRequest first, QueryId id, ISharedQuery quer
     /// <summary>That of the running read.</summary>
     public MemoryReservation? Reservation { get; private set; }
 
+    public PooledMemory? Pooled => null;
+
     public int Waits
     {
         get

@@ -29,9 +29,9 @@ internal sealed class BatchCommand : CtlCommand
     }
 
     public override string Details =>
-        "An operation looks like {\"op\":\"put\",\"key\":\"k\",\"value\":\"v\"}. \"op\" is put, delete, add or check. "
-        + "Other fields are ttl, if_absent, if_present, if_version and print_old. "
-        + "A put also takes lease and expires_at, and an add takes min and max. "
+        "An operation looks like {\"op\":\"put\",\"key\":\"k\",\"value\":\"v\"}. \"op\" is put, delete, add, check, "
+        + "expire or persist. Other fields are ttl, if_absent, if_present, if_version and print_old. "
+        + "A put also takes lease, expires_at and keep_ttl, an expire takes expires_at, and an add takes min and max. "
         + "All keys must be in one partition; keys with the same {hash tag} always are.";
 
     public override bool ServesPrograms => true;
@@ -51,7 +51,9 @@ internal sealed class BatchCommand : CtlCommand
         if (operations.Length == 0) return ExitCode.Done;
         var conditional = operations.Any(operation => operation.Condition.Kind != ConditionKind.None);
         var readsValues = operations.Any(operation => operation.Kind == WriteKind.Add || operation.ReturnsPrevious);
-        var options = new WriteOptions(_mode.Mode(parse, context.Settings.Write, conditional, readsValues), RequestId: _mode.IdOf(parse));
+        var readsExpiry = operations.Any(operation => operation.Kind == WriteKind.Expire || operation.KeepsTtl);
+        var mode = _mode.Mode(parse, context.Settings.Write, conditional, readsValues, readsExpiry);
+        var options = new WriteOptions(mode, RequestId: _mode.IdOf(parse));
         var held = _mode.Held(parse, context, operations.Select(operation => operation.Key.ToArray()));
         if (held is not null && operations.Length == Limits.BatchOperations)
             return context.Fail(TooLarge($"with --if-held, a batch has at most {Limits.BatchOperations - 1} operations"));
@@ -99,7 +101,7 @@ internal sealed class BatchCommand : CtlCommand
         var others = error with { Current = null, Message = e.Operation is { } failed ? $"operation {failed + 1} has failed: {e.Message}" : e.Message };
         for (var i = 0; i < operations.Length; i++)
             context.Fail(i == (e.Operation ?? 0) ? error : others, operations[i].Key.ToArray(), mode.Name(), names);
-        return ExitCode.Of(error);
+        return ExitCode.OfWrite(error);
     }
 
     private static int Print(WriteOperation[] operations, WriteResult[] results, WriteOptions options, NodeNames names, long elapsedUs, CtlContext context)
@@ -110,8 +112,9 @@ internal sealed class BatchCommand : CtlCommand
             var key = operations[i].Key.ToArray();
             if (results[i].Error == KvError.None)
                 context.Print(WriteDocument.Json(key, operations[i].Kind, results[i], names, elapsedUs, options.RequestId, operations[i].ReturnsPrevious));
-            code = ExitCode.Combine(
-                code, results[i].Error == KvError.None ? ExitCode.Done : context.Fail(CtlError.Of(results[i]), key, options.Mode.Name(), names));
+            var error = results[i].Error == KvError.None ? null : CtlError.Of(results[i]);
+            if (error is not null) context.Fail(error, key, options.Mode.Name(), names);
+            code = ExitCode.Combine(code, error is null ? ExitCode.Done : ExitCode.OfWrite(error));
         }
 
         return code!.Value;

@@ -22,6 +22,9 @@ internal sealed class PutCommand : CtlCommand
     private readonly Option<string?> _literal = Symbols.Literal("--value", "TEXT", "use this text literally as the value, instead of VALUE");
     private readonly WriteModeOptions _mode = new();
     private readonly Option<TimeSpan?> _ttl = Symbols.Duration("--ttl", "time to live: the key expires after this duration");
+    private readonly Option<bool> _keepTtl =
+        Symbols.Flag("--keep-ttl", "keep the key's expiry and lease; implies --strong");
+
     private readonly Option<bool> _ifAbsent = Symbols.Flag("--if-absent", "write only if the key does not exist; implies --strong");
     private readonly KeyEncoding _keyBase64 = new("KEY is");
     private readonly Option<bool> _valueBase64 =
@@ -34,16 +37,17 @@ internal sealed class PutCommand : CtlCommand
         Option[] conditions = [_ifAbsent, _mode.IfPresent, _mode.IfVersion];
         Option[] options =
         [
-            _literal, _mode.Strong, _mode.Fast, _ttl, .. conditions, _mode.IfHeld, _mode.PrintOld, _mode.RequestId,
-            _mode.Quiet, _mode.Yes, _keyBase64, _valueBase64,
+            _literal, _mode.Strong, _mode.Fast, _ttl, _keepTtl, .. conditions, _mode.IfHeld, _mode.PrintOld,
+            _mode.RequestId, _mode.Quiet, _mode.Yes, _keyBase64, _valueBase64,
         ];
         foreach (var option in options) Options.Add(option);
         Exclusive(_mode.Strong, _mode.Fast);
+        Exclusive(_ttl, _keepTtl);
         Exclusive(conditions);
     }
 
     public override string Details =>
-        "A put replaces the key's expiry, too: without --ttl, the key never expires. "
+        "A put replaces the key's expiry, too: without --ttl or --keep-ttl, the key never expires. "
         + "To store a file, use 'kvctl put KEY - < FILE'.";
 
     public override bool KnowsTrace => true;
@@ -59,11 +63,12 @@ internal sealed class PutCommand : CtlCommand
         context = _mode.OutputOf(parse, context);
         var condition = parse.GetValue(_ifAbsent) ? WriteCondition.IfAbsent : _mode.Condition(parse);
         var options = new WriteOptions(
-            _mode.Mode(parse, context.Settings.Write, condition is not null),
+            _mode.Mode(parse, context.Settings.Write, condition is not null, readsExpiry: parse.GetValue(_keepTtl)),
             TtlMs: (ulong)(parse.GetValue(_ttl)?.TotalMilliseconds ?? 0),
             Condition: condition ?? WriteCondition.None,
             RequestId: _mode.IdOf(parse))
         {
+            KeepsTtl = parse.GetValue(_keepTtl),
             ReturnsPrevious = parse.GetValue(_mode.PrintOld),
         };
         var key = _keyBase64.Key(parse, _key);

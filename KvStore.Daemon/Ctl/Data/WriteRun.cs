@@ -11,7 +11,7 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Data;
 
-/// <summary>The part that put, delete and add share: it sends one write per key and prints each outcome.</summary>
+/// <summary>What put, delete, add and expire share: it sends one write per key and prints each outcome.</summary>
 /// <param name="context">A context from <see cref="CtlContext.ToTheEnd"/>, because every write must be sent even if the output closes.</param>
 /// <param name="held">The lock of --if-held.</param>
 internal sealed class WriteRun(CtlContext context, WriteKind kind, WriteOptions options, HeldLock? held = null)
@@ -78,15 +78,20 @@ internal sealed class WriteRun(CtlContext context, WriteKind kind, WriteOptions 
         var start = Stopwatch.GetTimestamp();
         try
         {
-            var operation = new WriteOperation(kind, key, value, options.TtlMs, options.Condition) { ReturnsPrevious = options.ReturnsPrevious };
+            var operation = new WriteOperation(kind, key, value, options.TtlMs, options.Condition)
+            {
+                KeepsTtl = options.KeepsTtl,
+                ReturnsPrevious = options.ReturnsPrevious,
+            };
             var result = kind switch
             {
                 _ when held is not null => (await held.BatchAsync(client, [operation], options.RequestId, context.Interrupted))[0],
                 WriteKind.Put => await client.PutAsync(key, value, options, context.Interrupted),
                 WriteKind.Delete => await client.DeleteAsync(key, options, context.Interrupted),
 
-                // AddAsync returns only the sum, and the document needs the whole result.
-                _ => (await client.BatchAsync(new[] { operation }, options, cancellation: context.Interrupted))[0],
+                // The methods for the other kinds return too little for the document.
+                _ => (await client.BatchAsync(
+                    new[] { operation }, options with { TtlMs = 0 }, cancellation: context.Interrupted))[0],
             };
             var elapsedUs = ElapsedUs(start);
             return new Answer(
@@ -108,7 +113,8 @@ internal sealed class WriteRun(CtlContext context, WriteKind kind, WriteOptions 
                 error = error with { Advice = $"repeat the command, or query the write's outcome: {query}" };
             }
 
-            return context.Fail(error, key, options.Mode.Name(), names);
+            context.Fail(error, key, options.Mode.Name(), names);
+            return ExitCode.OfWrite(error);
         }
 
         if (context.Settings.Json) context.Print(Document(key, write, names));

@@ -81,6 +81,7 @@ internal sealed class AuditLog(AuditedPrefixes audited, string node, IClock cloc
         WriteKind.Delete => "delete",
         WriteKind.Check => "check",
         WriteKind.Add => "add",
+        WriteKind.Expire => "expire",
         WriteKind.Grant => "grant",
         WriteKind.Revoke => "revoke",
         WriteKind.Renew => "renew",

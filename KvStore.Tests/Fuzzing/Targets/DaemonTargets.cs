@@ -3,6 +3,7 @@ using System.Security.Cryptography;
 using System.Text;
 using KvStore.Core.Primitives;
 using KvStore.Daemon.Api;
+using KvStore.Daemon.Api.Routes;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl;
 using KvStore.Daemon.Ctl.Data.Input;
@@ -42,6 +43,8 @@ internal static class DaemonTargets
     [
         "{\"op\":\"put\",\"key\":\"k\",\"value\":{\"base64\":\"YQ==\"},\"ttl\":\"5s\",\"if_absent\":true}\n\n{\"op\":\"delete\",\"key\":{\"utf8\":\"k\"}}\n",
         """{"op":"put","key":"k","value":"v","lease":"0123456789abcdef"}""",
+        """{"op":"expire","key":"k","ttl":"1s"} {"op":"persist","key":"k"}""",
+        """{"op":"put","key":"k","value":"v","keep_ttl":true}""",
         "{\"op\":\"delete\",\"key\":\"k\",\"if_version\":\"7.8\"}\r\n", "{\"op\":\"put\",\"key\":\"\\u00e9\",\"value\":\"\",\"if_version\":\"1.2@3.4.n5\"}",
         "[{\"op\":\"check\",\"key\":\"k\",\"if_present\":true},{\"op\":\"add\",\"key\":\"k\",\"value\":-12,\"print_old\":true}]",
     ];
@@ -144,6 +147,10 @@ internal static class DaemonTargets
             text => string.Join('&', RequestTarget.ParseQuery(text).Select(parameter => $"{parameter.Name}={Convert.ToHexString(parameter.Value)}")),
             typeof(KvException)),
         Text(
+            "http-keys", ["GetManyRoute.KeyOf", "JsonFields.NextBytes"],
+            ["""{"key":"k\u00e9"}""", """[{"key":{"base64":"YQ=="}}]""", """{"key":{"utf8":"k"}}"""], ReadKey,
+            typeof(FormatException)) with { StatedBytes = 1 << 20, BytesPerByte = 2000 },
+        Text(
             "http-authorization", ["ApiAccess.ParseSecret"], ["Bearer 00112233445566778899aabbccddeeff", "Basic c2hvcDowMGZm", "Bearer kvd://a:00@b/c"],
             text => Convert.ToHexString(ApiAccess.ParseSecret(text))),
     ];
@@ -229,6 +236,13 @@ internal static class DaemonTargets
             if (records.PutOf(record) is { } put)
                 meaning.Append($"{Convert.ToHexString(put.Key.Span)} {Convert.ToHexString(put.Value.Span)} {put.ExpiresAtMs}\n");
         return meaning.ToString();
+    }
+
+    private static string ReadKey(string text)
+    {
+        var reader = new JsonRecordReader(new TextWindow(Encoding.UTF8.GetBytes(text)), 1 << 20, example: "");
+        var record = reader.NextAsync(default).AsTask().GetAwaiter().GetResult();
+        return Convert.ToHexString(record?.Read(GetManyRoute.KeyOf) ?? []);
     }
 
     private static MemoryStream StreamOf(string text) => new(Encoding.UTF8.GetBytes(text));

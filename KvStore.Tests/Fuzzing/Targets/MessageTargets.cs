@@ -18,7 +18,7 @@ internal static class MessageTargets
         ["Get"] = [$"{nameof(GetRequestView)}.{nameof(GetRequestView.Decode)}", "ConsistencyNames.ReadReadConsistency"],
         ["GetReply"] = [$"{nameof(GetReply)}.{nameof(GetReply.Decode)}", "WireRevision.Read"],
         ["Scan"] = [$"{nameof(ScanRequest)}.{nameof(ScanRequest.Decode)}"],
-        ["ScanReply"] = [$"{nameof(ScanReply)}.{nameof(ScanReply.Decode)}"],
+        ["ScanReply"] = [$"{nameof(ScanReply)}.{nameof(ScanReply.Decode)}", "ScanReply.DecodeInPlace"],
         ["Changes"] = [$"{nameof(ChangesRequest)}.{nameof(ChangesRequest.Decode)}", "FeedPosition.Read"],
         ["ChangesReply"] = [$"{nameof(ChangesReply)}.{nameof(ChangesReply.Decode)}"],
         ["Cut"] = ["CutRequest.Decode"],

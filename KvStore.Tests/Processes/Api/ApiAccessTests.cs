@@ -50,6 +50,7 @@ internal sealed class ApiAccessTests
                 _ => null,
             };
             var query = needsLease ? "?lease=0123456789abcdef" : request == "GET /v1/undo" ? "?key=k" : "";
+            if (request == "PUT /v1/expiry/k") query = "?ttl=1s";
             (await api.SendAsync(request + query, body)).Expect(403);
         }
 

@@ -49,6 +49,13 @@ internal sealed class ApiFaultTests
         (await api.SendAsync("PUT /v1/keys/kept", "w")).Expect(503)["outcome"].ShouldBe("not_applied");
         (await api.SendAsync("GET /v1/keys/kept")).Expect(503)["error"].ShouldBe("no_quorum");
         (await api.SendAsync("GET /v1/keys/kept?read=local")).Expect(200).Text.ShouldBe("v");
+
+        // These keys lie in different partitions, so each has its own answer.
+        const string keys = """{"key":"kept"} {"key":"never"} {"key":"other"}""";
+        ColumnRecord.AllIn(await api.SendAsync("POST /v1/get", keys, ColumnRecord.Accept))
+            .ShouldAllBe(record => record.Flags == 4 && record.Line == "503");
+        ColumnRecord.AllIn(await api.SendAsync("POST /v1/get?read=local", keys, ColumnRecord.Accept))
+            .Select(record => (record.Value, (int)record.Flags)).ShouldBe([("v", 2), ("", 3), ("", 3)]);
     }
 
     [Test]

@@ -61,7 +61,8 @@ internal sealed class AuditTests
             "app scan {shop}/* allowed", "app watch {shop}/* allowed", $"app history {Key} allowed",
             $"stranger get {Key} refused", "stranger scan * refused", $"stranger put {Key} refused",
             $"web get {Key} allowed", $"web put {Key} refused", "web list {shop}/* allowed",
-            $"waiter get {Key} allowed",
+            $"waiter get {Key} allowed", $"web expire {Key} refused",
+            $"gatherer get {Key} refused", $"gatherer get {Secrets}own/a allowed", $"gatherer get {Secrets}b refused",
             "dns put {etcd}/vault/k allowed", "dns get {etcd}/vault/k allowed", "dns scan {etcd}/* allowed",
             "dns watch {etcd}/* allowed", "dns write {etcd}/vault/t allowed", "dns delete {etcd}/vault/* allowed",
             "stranger get {etcd}/vault/k refused", "stranger watch {etcd}/vault/k refused", "vault backup * allowed",
@@ -78,7 +79,8 @@ internal sealed class AuditTests
         var rows = readers.Split('\n').Select(row => row.Split('\t')).ToList();
         rows.Where(row => row[4] == "allowed").Select(row => row[1]).Distinct()
             .ShouldBe([LoginUser.Own, "app", "web", "waiter", "vault"], ignoreOrder: true);
-        rows.Where(row => row[4] == "refused").Select(row => row[1]).Distinct().ShouldBe(["stranger", "web"], true);
+        rows.Where(row => row[4] == "refused").Select(row => row[1]).Distinct()
+            .ShouldBe(["stranger", "web", "gatherer"], ignoreOrder: true);
     }
 
     [Test]
@@ -164,6 +166,15 @@ internal sealed class AuditTests
         var tag = (await web.SendAsync($"GET {KeyPath}")).Expect(200).ETag;
         (await web.SendAsync($"PUT {KeyPath}", Value)).Expect(403);
         (await web.SendAsync("GET /v1/keys?prefix=%7Bshop%7D/&keys_only")).Expect(200);
+
+        (await web.SendAsync("PUT /v1/expiry/%7Bshop%7D/secrets/db?ttl=1s")).Expect(403);
+
+        // In columns, a forbidden key fails alone.
+        using var gatherer = _cluster.Client(0, _cluster.TokenFor("gatherer", $"{Secrets}own/"));
+        const string keys = $$"""{"key":"{{Key}}"} {"key":"{{Secrets}}own/a"} {"key":"{{Secrets}}b"}""";
+        var records = ColumnRecord.AllIn(await gatherer.SendAsync("POST /v1/get", keys, ColumnRecord.Accept));
+        records.Select(record => (record.Line, (int)record.Flags)).ShouldBe([("403", 4), ("", 1), ("403", 4)]);
+        records.ShouldAllBe(record => !record.Value.Contains(Value));
 
         // The read of a request that waits is shared, and runs with the rights of the node.
         using var waiter = _cluster.Client(2, _cluster.TokenFor("waiter", Secrets));

@@ -288,6 +288,7 @@ internal sealed class TokenRightsTests
             Of("wc", "POST /v1/batch", $$"""{"op":"check","key":"{etcd}{{folder}}/none","if_absent":true}"""),
             Of("w", $"PUT /v1/keys/{prefix}k", "v"),
             Of("w", $"POST /v1/add/{prefix}sum"),
+            Of("w", $"DELETE /v1/expiry/{prefix}k"),
             Of("w", $"DELETE /v1/keys/{prefix}sum"),
             Of("w", $"POST /v1/leases/{prefix}lease?ttl=1m"),
             Of("w", $"POST /v1/locks/{prefix}{Guid.NewGuid()}"),

@@ -84,9 +84,25 @@ internal sealed class RequestCheckTests
         CheckWrite(WriteMode.Strong, WriteOperation.Renew(Key, 7), WriteOperation.Renew(Key, 8)).ShouldBe(KvError.InvalidRequest);
     }
 
-    [TestCase(0, 4, "operation 4")]
+    [Test]
+    public void Only_a_strong_write_without_another_lifetime_keeps_or_changes_an_expiry()
+    {
+        var (keep, persist) = (WriteOperation.Put(Key, "v") with { KeepsTtl = true }, WriteOperation.Persist(Key));
+        WriteOperation[] valid = [keep, persist, WriteOperation.Expire(Key, TimeSpan.FromSeconds(1))];
+        CheckWrite(WriteMode.Strong, valid).ShouldBe(KvError.None);
+        valid.ShouldAllBe(operation => CheckWrite(WriteMode.Fast, operation) == KvError.InvalidRequest);
+        WriteOperation[] invalid =
+        [
+            keep with { TtlMs = 1 }, keep with { ExpiresAtMs = 1 }, keep with { Lease = 7 },
+            WriteOperation.Delete(Key) with { KeepsTtl = true }, WriteOperation.Add(Key, 1) with { KeepsTtl = true },
+            persist with { KeepsTtl = true }, persist with { Value = Key }, persist with { Lease = 7 },
+        ];
+        invalid.ShouldAllBe(operation => CheckWrite(WriteMode.Strong, operation) == KvError.InvalidRequest);
+    }
+
+    [TestCase(0, 9, "operation 9")]
     [TestCase(1, 5, "condition 5")]
-    [TestCase(2, 16, "operation flag 16")]
+    [TestCase(2, 8, "operation flag 8")]
     [TestCase(2, 1, "an operand of 0 bytes")]
     public void What_is_not_known_of_an_operation_is_refused(int at, byte value, string named)
     {

@@ -116,6 +116,7 @@ internal sealed class CoordinationClients(SimCluster cluster, CoordinationHistor
         {
             0 => WriteOperation.Add(SimWriter.Utf8(PlainKey(tag)), 1) with { TtlMs = (ulong)random.Next(50, 3_000) },
             < 4 => WriteOperation.Add(SimWriter.Utf8(tag + "count"), random.Next(-5, 100)),
+            4 when cluster.Topology.Level.Number >= FeatureLevel.ExpiryChanges => OnExpiry(writer, PlainKey(tag)),
             _ => PutOrDelete(writer, PlainKey(tag)),
         };
         return operation with
@@ -124,6 +125,13 @@ internal sealed class CoordinationClients(SimCluster cluster, CoordinationHistor
             Condition = random.Next(16) switch { 0 => WriteCondition.IfPresent, 1 => WriteCondition.IfAbsent, _ => WriteCondition.None },
         };
     }
+
+    private WriteOperation OnExpiry(SimWriter writer, string key) => random.Next(4) switch
+    {
+        0 => WriteOperation.Persist(key),
+        1 => writer.Put(key) with { KeepsTtl = true },
+        _ => WriteOperation.Expire(key, TimeSpan.FromMilliseconds(random.Next(50, 3_000))),
+    };
 
     private void Contend(SimWriter writer) => After(6_000, () => TryLock(writer, random.NextUInt64()));
 

@@ -28,7 +28,8 @@ internal sealed class LockGuardTests
         [
             WriteOperation.Put(Key, "2"), WriteOperation.Delete(Key), WriteOperation.Add(Key, 1),
             WriteOperation.Put(Key, "2", WriteCondition.IfRevision(held)),
-            WriteOperation.Delete(Key, WriteCondition.IfPresent),
+            WriteOperation.Delete(Key, WriteCondition.IfPresent), WriteOperation.Persist(Key),
+            WriteOperation.Expire(Key, TimeSpan.FromSeconds(1)), WriteOperation.Put(Key, "2") with { KeepsTtl = true },
         ];
         var present = WriteOperation.Check(Key, WriteCondition.IfPresent);
         foreach (var write in writes)

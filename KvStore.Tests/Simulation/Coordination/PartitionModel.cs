@@ -101,7 +101,12 @@ internal sealed class PartitionModel(Func<string, ulong, bool> wasSeen)
         switch (operation.Kind)
         {
             case WriteKind.Put:
-                Put(key, new ModelRecord(Encoding.UTF8.GetString(operation.Value), entry.Index, operation.ExpiryMs, operation.Lease));
+                var lifetime = (operation.KeepsTtl ? before : null) ?? new("", 0, operation.ExpiryMs, operation.Lease);
+                Put(key, lifetime with { Value = Encoding.UTF8.GetString(operation.Value), Index = entry.Index });
+                break;
+            case WriteKind.Expire:
+                if (before is not { Lease: 0 } live) return before is null ? KvError.NotFound : KvError.ConditionFailed;
+                Put(key, live with { Index = entry.Index, ExpiresAtMs = operation.ExpiryMs });
                 break;
             case WriteKind.Delete:
                 Delete(key, DeleteCause.Deleted);

@@ -45,7 +45,8 @@ internal sealed class SimWriter(SimLink link, CoordinationHistory history, strin
         link.AnyNode(), FrameType.Write, body => WriteRequest.Encode(body, WriteMode.Strong, operations, requestId: id.Encoded.Span), TimeoutMs,
         (body, failure) =>
         {
-            if (failure is null or { Code: KvError.ConditionFailed or KvError.LeaseGone or KvError.NotANumber })
+            if (failure is null or { Code: KvError.ConditionFailed or KvError.LeaseGone or KvError.NotANumber }
+                or { Code: KvError.NotFound })
             {
                 var partition = link.Cluster.Topology.PartitionOf(operations[0].Key.Span).Value;
                 history.Writes.Add(new ToldWrite($"{id}", partition, link.NowMs, failure?.Code ?? KvError.None, body is null ? [] : WriteReply.Decode(body)));

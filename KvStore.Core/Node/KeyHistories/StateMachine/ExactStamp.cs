@@ -18,7 +18,8 @@ internal static class ExactStamp
         var changed = 0;
         foreach (var operation in operations)
         {
-            if (operation.Kind is not (WriteKind.Put or WriteKind.Delete or WriteKind.Add)) continue;
+            if (operation.Kind is not (WriteKind.Put or WriteKind.Delete or WriteKind.Add or WriteKind.Expire))
+                continue;
             var key = operation.Key.ToArray();
             var isAbsent = staysAbsent(key);
 

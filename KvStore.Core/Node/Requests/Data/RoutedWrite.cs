@@ -92,6 +92,11 @@ internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext con
             OperationFailure.Overflow => (KvError.NotANumber, "the sum would overflow a 64-bit integer"),
             OperationFailure.BelowMin => (KvError.ConditionFailed, "the sum would be below the min"),
             OperationFailure.AboveMax => (KvError.ConditionFailed, "the sum would be above the max"),
+            OperationFailure.Absent => (KvError.NotFound, $"{KeyAt(end.FailedAt) ?? "the key"} does not exist"),
+            OperationFailure.Leased => (KvError.ConditionFailed,
+                $"{KeyAt(end.FailedAt) ?? "the key"} is attached to a lease, so it has no expiry of its own"),
+            OperationFailure.KeptTooLarge => (KvError.TooLarge,
+                $"the values whose expiry changes have over {Limits.BatchBytes} bytes together: send several batches"),
             OperationFailure.PreviousTooLarge => (KvError.TooLarge,
                 $"the previous values are larger than {Limits.PreviousBytes} bytes: read them first, and write on the condition of their revisions"),
             _ => (KvError.ConditionFailed,
@@ -103,6 +108,7 @@ internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext con
         {
             OperationFailure.BelowMin or OperationFailure.AboveMax =>
                 refusal with { Advice = "the counter is unchanged" },
+            OperationFailure.Leased => refusal with { Advice = "renew the lease, or put the record without it" },
             OperationFailure.LockHeld => refusal with { Advice = ErrorReply.HeldLockAdvice },
             OperationFailure.Evicted =>
                 refusal with { Advice = "stop the work that the lock protects, and release it" },

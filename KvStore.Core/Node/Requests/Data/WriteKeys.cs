@@ -1,5 +1,6 @@
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Transport;
+using KvStore.Core.Ring;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
@@ -26,7 +27,8 @@ internal readonly ref struct WriteKeys(WriteRequestView view) : IRequest<WriteKe
 
     void IRequest<WriteKeys>.Run(Coordinator coordinator, in RequestContext context)
     {
-        if ((_view.Check() ?? CheckHere(coordinator)) is { } fault) coordinator.Refuse<WriteKeys>(context, fault);
+        if ((_view.Check() ?? CheckLevel(coordinator) ?? CheckHere(coordinator)) is { } fault)
+            coordinator.Refuse<WriteKeys>(context, fault);
         else if (MustShed(context)) Shed(coordinator, context);
         else if (_view.PerPartition && _view.Count > 1) GatheredBatch.Start(coordinator, context, _view);
         else coordinator.Route(new RoutedWrite(coordinator, context, coordinator.ThisNode.Topology.PartitionOf(_view.First.Key), _view));
@@ -41,6 +43,20 @@ internal readonly ref struct WriteKeys(WriteRequestView view) : IRequest<WriteKe
     /// <summary>Renewals and lock releases pass, because they may share their connection with a bulk load.</summary>
     private bool MustShed(in RequestContext context) =>
         context.IsExcess && _view.First.Kind is not (WriteKind.Renew or WriteKind.Revoke);
+
+    /// <summary>A replica of an older release would halt at an operation that it does not know.</summary>
+    private RequestFault? CheckLevel(Coordinator coordinator)
+    {
+        if (coordinator.ThisNode.Topology.Level.Number >= FeatureLevel.ExpiryChanges) return null;
+        foreach (var operation in _view)
+        {
+            if (operation.Kind != WriteKind.Expire && !operation.KeepsTtl) continue;
+            return RequestFault.Invalid(
+                Transition.LevelRefusal(FeatureLevel.ExpiryChanges, "writes that change or keep an expiry"));
+        }
+
+        return null;
+    }
 
     /// <summary>Checks what depends on the cluster: the idempotency id's expiry, and the batch's partitions.</summary>
     private RequestFault? CheckHere(Coordinator coordinator)

@@ -40,7 +40,8 @@ internal sealed class GlobalOptions
     private readonly Option<bool> _noColor = Symbols.Flag("--no-color", $"disable coloured output (env {NoColorVariable})");
 
     /// <summary>Only some commands support this option, but it may precede their name.</summary>
-    public Option<bool> Trace { get; } = Symbols.Flag("--trace", "show the latency breakdown of a put, get, delete or add");
+    public Option<bool> Trace { get; } =
+        Symbols.Flag("--trace", "show the latency breakdown of a put, get, delete, add or expire");
 
     public void AddTo(Command root)
     {

@@ -16,6 +16,8 @@ internal static class Symbols
     /// <summary>A hundred years.</summary>
     private const int LongestDays = 36_500;
 
+    public static string ExpectedDuration => $"a duration from 1ms to {LongestDays}d such as 250ms, 5s, 2m, 1h or 7d";
+
     public static Option<bool> Flag(string name, string description) => new(name) { Description = description };
 
     /// <summary>An option with one word; its value is <paramref name="otherwise"/> when it is not given.</summary>
@@ -82,15 +84,14 @@ internal static class Symbols
             otherwise: null);
 
     public static Option<TimeSpan?> Duration(string name, string description) =>
-        Word<TimeSpan?>(name, "DURATION", description,
-            $"a duration from 1ms to {LongestDays}d such as 250ms, 5s, 2m, 1h or 7d",
-            (string word, out TimeSpan? value) =>
-            {
-                var ok = DurationText.TryParse(word, out var ms) && ms is > 0 and <= LongestDays * 86_400_000L;
-                value = ok ? TimeSpan.FromMilliseconds(ms) : null;
-                return ok;
-            },
-            otherwise: null);
+        Word<TimeSpan?>(name, "DURATION", description, ExpectedDuration, TryParseDuration, otherwise: null);
+
+    public static bool TryParseDuration(string word, out TimeSpan? value)
+    {
+        var ok = DurationText.TryParse(word, out var ms) && ms is > 0 and <= LongestDays * 86_400_000L;
+        value = ok ? TimeSpan.FromMilliseconds(ms) : null;
+        return ok;
+    }
 
     /// <summary>A positional argument. Its text may hold escaped bytes (<see cref="RawArguments"/>).</summary>
     public static Argument<string> Operand(string name, string description) =>

@@ -70,11 +70,15 @@ internal sealed class WriteModeOptions
 
     /// <summary>Returns the requested mode. Conditions, idempotency IDs and stored values need a quorum, so they imply strong.</summary>
     /// <param name="readsValues">Whether an operation adds, or returns the old value.</param>
+    /// <param name="readsExpiry">Whether an operation keeps the record's expiry, or changes only that.</param>
     /// <exception cref="UsageException">--fast together with one of these.</exception>
-    public WriteMode Mode(ParseResult parse, WriteMode otherwise, bool conditional, bool readsValues = false)
+    public WriteMode Mode(
+        ParseResult parse, WriteMode otherwise, bool conditional, bool readsValues = false, bool readsExpiry = false)
     {
+        if (readsExpiry && parse.GetValue(Fast))
+            throw new UsageException("a write that keeps or changes an expiry is always strong: leave out --fast");
         conditional |= parse.GetValue(IfHeld);
-        readsValues |= parse.GetValue(PrintOld);
+        readsValues |= readsExpiry || parse.GetValue(PrintOld);
         if (readsValues && parse.GetValue(Fast)) throw new UsageException("a write that adds, or prints the old value, is always strong: leave out --fast");
         if (conditional && parse.GetValue(Fast)) throw new UsageException("a write with a condition is always strong: leave out --fast");
         if (!IdOf(parse).IsNone && parse.GetValue(Fast)) throw new UsageException("a write with --request-id is always strong: leave out --fast");

@@ -17,7 +17,7 @@ internal sealed record UndoLack(string Cause, string Remedy)
     private const int KeyBytes = 400;
 
     public static UndoLack TooManyKeys { get; } =
-        new($"it writes more than {HumanText.Count(ChangeStamp.MaxKeys)} keys", InParts);
+        new($"it writes more than {HumanText.Count(ChangeStamp.MaxKeys)} keys", InParts) { Floods = true };
 
     /// <summary>Whether the command would push the changes of other commands out of the history.</summary>
     public bool Floods { get; init; }

@@ -143,6 +143,22 @@ internal sealed class LossTests
 
     [Test]
     [Slow]
+    public async Task A_deletion_of_too_many_keys_writes_no_history()
+    {
+        await using var scene = SceneOf("default");
+        foreach (var some in Enumerable.Range(0, ChangeStamp.MaxKeys + 1).Chunk(1_000))
+            scene.Write([.. some.Select(n => WriteOperation.Put($"{{n}}/{n}", "v"))]);
+        (await scene.RunAsync("delete", "--prefix", "{n}/")).Code.ShouldBe(2);
+
+        var run = await scene.RunAsync("delete", "--prefix", "{n}/", "--yes");
+
+        (run.Code, scene.ValueOf("{n}/0")).ShouldBe((0, null), run.Error);
+        (await scene.Histories.ReadAsync("{n}/0"u8.ToArray())).Changes.ShouldNotContain(
+            change => change.Kind == RecordedChangeKind.Delete);
+    }
+
+    [Test]
+    [Slow]
     public async Task A_pipe_that_is_too_long_to_compare_needs_an_empty_target()
     {
         await using var scene = SceneOf("default");
