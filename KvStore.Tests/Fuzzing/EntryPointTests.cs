@@ -34,6 +34,7 @@ internal sealed partial class EntryPointTests
         ["LogReplay.Replay"] = "gets batches whose checksum was verified; through the target wal",
         ["LogScan.Run"] = "through the targets wal and wal-inspection",
         ["PooledMemory.DecodePage"] = "passes a copy on to ScanReply.DecodeInPlace",
+        ["Symbols.TryParseDuration"] = "passes a word on to DurationText, which is a target",
         ["RoundTrip"] = "passes bodies on to the decoders of messages",
         ["OsFileSystem.Open"] = "opens a path; the bytes are others' matter",
         ["OsFile.Read"] = "fills a buffer",
