@@ -1,5 +1,7 @@
 using System.Globalization;
 using System.Text.Json;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using NUnit.Framework;
 using Shouldly;
@@ -113,12 +115,13 @@ internal sealed class ApiColumnsTests
     [Test]
     public async Task Concurrent_clients_each_get_their_own_records()
     {
+        await using var kv = await KvClient.ConnectAsync(_cluster.Endpoints);
+        var patient = new WriteOptions(Timeout: TimeSpan.FromMinutes(1));
         await Task.WhenAll(Enumerable.Range(0, 4).Select(async client =>
         {
             var value = new string((char)('a' + client), 200);
             var keys = Enumerable.Range(1_000, 1_000).Select(n => $"{{own{client}}}{n}").ToList();
-            var puts = keys.Select(key => $$"""{"op":"put","key":"{{key}}","value":"{{value}}"}""");
-            (await _api.SendAsync("POST /v1/batch?timeout=1m", string.Concat(puts))).Expect(200);
+            await kv.BatchAsync(keys.Select(key => WriteOperation.Put(key, value)), patient);
             for (var round = 0; round < 5; round++)
             {
                 var page = await ListAsync($"prefix=%7Bown{client}%7D&timeout=1m");
