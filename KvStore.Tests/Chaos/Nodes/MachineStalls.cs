@@ -6,7 +6,7 @@ using System.Runtime.InteropServices;
 namespace KvStore.Tests.Chaos.Nodes;
 
 /// <summary>
-/// Witnesses the faults that no plan has ordered: a core, the disk or this process stands still. The emulated network
+/// Witnesses the faults that no plan has ordered: a core, the disk or this process stalls. The emulated network
 /// runs in this process, and all nodes share the cores and the disk. To the nodes, a stall is a cut or a pause.
 /// </summary>
 internal sealed partial class MachineStalls : IDisposable
