@@ -9,7 +9,7 @@ using KvStore.Bench.Reports;
 
 namespace KvStore.Bench.Workloads;
 
-/// <summary>The CPU time of the calls of Python and Node, beside redis-py and ioredis on Valkey, and beside etcd.</summary>
+/// <summary>The CPU time of calls in Python and Node, beside redis-py and ioredis on Valkey, and etcd.</summary>
 /// <remarks>
 /// A script gets a store's URL, a call and a count. It makes that many calls twice, and prints the microseconds of its
 /// own CPU time for one call of the second half.

@@ -191,7 +191,8 @@ internal sealed class PartitionStore : IRecordWriter
     internal bool Excludes(ulong prefixHash, bool includeOverlay)
     {
         var view = View;
-        return !(includeOverlay && HasOverlayIn(view)) && Prefixes.Excludes(prefixHash, view, view.Active.Published.Index);
+        return !(includeOverlay && HasOverlayIn(view))
+            && Prefixes.Excludes(prefixHash, view, view.Active.Published.Index);
     }
 
     private static bool HasOverlayIn(View view) => view.Detached is not null

@@ -84,8 +84,8 @@ internal sealed unsafe class HashedKeys
     }
 
     /// <summary>
-    /// All keys in order. Those that came since the last call are sorted on the caller's thread. Others that ask meanwhile wait for the result. The thread of the
-    /// writer calls it only in a limited <see cref="CachedAttempt"/>.
+    /// All keys in order. Those that came since the last call are sorted on the caller's thread. Others that ask
+    /// meanwhile wait for the result. The writer's thread calls it only in a limited <see cref="CachedAttempt"/>.
     /// </summary>
     public SortedKeys Sort()
     {

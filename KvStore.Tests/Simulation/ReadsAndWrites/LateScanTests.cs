@@ -19,7 +19,8 @@ internal sealed class LateScanTests
         cluster.Await(cluster.Put(1, "key", new string('v', 70_000))).Type.ShouldBe(FrameType.WriteReply);
         for (var node = 1; node <= 3; node++) cluster.SchedulerOf(node).LaneDelays["scans-0"] = 100 * Millisecond;
         var scans = Enumerable.Range(0, 30).Select(_ => Scan(cluster, timeoutMs: 1_000)).ToList();
-        cluster.Await(cluster.Put(1, "other", "value")).Type.ShouldBe(FrameType.WriteReply, "writes do not wait for scans");
+        cluster.Await(cluster.Put(1, "other", "value")).Type
+            .ShouldBe(FrameType.WriteReply, "writes do not wait for scans");
         scans.Count(scan => scan.IsDone).ShouldBeLessThan(5);
         cluster.World.RunFor(4_000 * Millisecond);
         scans.Count(scan => scan.Type == FrameType.ScanReply).ShouldBeInRange(1, 15);

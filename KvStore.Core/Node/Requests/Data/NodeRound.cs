@@ -111,7 +111,7 @@ internal sealed class NodeRound : IReplySink, IBarrierCompletion
 
     public void OnBarrier(PartitionId partition, BarrierVerdict verdict, NodeId leader) => OnCaughtUp();
 
-    /// <summary>A partition that this node leads needs a witness: any other voter. Any other needs its leader.</summary>
+    /// <summary>A partition that this node leads needs another voter as a witness. Others need their leaders.</summary>
     private bool TryAdd(PartitionId partition)
     {
         if (_coordinator.Reads.Find(partition) is not { HasData: true, Status.IsCorrupt: false } held) return false;

@@ -53,7 +53,8 @@ internal sealed class BatchCommandTests
     [TestCase("{\"op\":1}", "line 1: \"op\" must be a string")]
     [TestCase("[7]", "but found '7'; nothing was sent")]
     [TestCase("{\"key\":\"k\"}", "line 1: \"op\" is missing")]
-    [TestCase("{\"op\":\"get\",\"key\":\"k\"}", "line 1: \"op\" must be \"put\", \"delete\", \"add\", \"check\", \"expire\" or \"persist\"")]
+    [TestCase("{\"op\":\"get\",\"key\":\"k\"}",
+        "line 1: \"op\" must be \"put\", \"delete\", \"add\", \"check\", \"expire\" or \"persist\"")]
     [TestCase("\n\n{\"op\":\"put\",\"key\":\"k\"}", "line 3: \"value\" is missing")]
     [TestCase("{\"op\":\"put\",\"key\":\"\",\"value\":\"\"}", "line 1: a key has 1 to 4096 bytes")]
     [TestCase("{\"op\":\"put\",\"key\":\"k\",\"value\":\"v\",\"tll\":\"5s\"}", "line 1: unknown field \"tll\"")]
