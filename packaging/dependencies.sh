@@ -123,6 +123,12 @@ need_manual_tools() {
   PATH=$PWD/out/tools/mdbook/bin:$PWD/out/tools/lychee/bin:$PATH
 }
 
+# For the recipes of the manual. Debian 12 has only old releases.
+need_web_frameworks() {
+  need_from_npm express express@5.3.0 express-session@1.19.0
+  need_from_conda django-admin '>=6.0' django
+}
+
 need_slow_test_tools() {
   need_package_tools
   need apt-ftparchive apt-utils
@@ -137,6 +143,7 @@ need_slow_test_tools() {
   need_client_bundlers
   need_or_skip need_client_linters
   need_or_skip need_manual_tools
+  need_or_skip need_web_frameworks
   if [[ $(id -u) != 0 ]]; then return; fi
   local tool
   for tool in ip:iproute2 mkfs.ext4:e2fsprogs age chromium curl python3 rclone wget ssh-keygen:openssh-client; do

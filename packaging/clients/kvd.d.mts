@@ -18,12 +18,15 @@ type AnyCondition = Condition | { if_version?: never; if_absent?: never; if_pres
 
 /** `ttl` is a duration such as "30s". */
 type Expiry = { ttlMs?: number; ttl?: never } | { ttl?: string; ttlMs?: never };
-type Lifetime = (Expiry & { lease?: never }) | { lease: string; ttl?: never; ttlMs?: never };
+type Lifetime =
+  | (Expiry & { lease?: never; keep_ttl?: false })
+  | { lease: string; ttl?: never; ttlMs?: never; keep_ttl?: false }
+  | { keep_ttl: boolean; lease?: never; ttl?: never; ttlMs?: never };
 type Target = { key: string | Encoded; print_old?: boolean };
 
 /** In a union, TypeScript would accept the fields of the other members. */
 type Without<Name extends string> = { [name in Name]?: never };
-type KeyOnly = Target & Without<"value" | "ttl" | "ttlMs" | "lease" | "min" | "max">;
+type KeyOnly = Target & Without<"value" | "ttl" | "ttlMs" | "lease" | "keep_ttl" | "min" | "max">;
 
 export type Put = { op: "put"; value: Value | Encoded } & Target & Lifetime & AnyCondition & Without<"min" | "max">;
 export type Delete = { op: "delete" } & KeyOnly & AnyCondition;
@@ -31,9 +34,25 @@ export type Check = { op: "check" } & KeyOnly & Condition;
 
 /** The amount is `value`, 1 by default. */
 export type Add = { op: "add"; value?: Amount | `${bigint}`; min?: Amount | `${bigint}`; max?: Amount | `${bigint}` }
-  & Target & Expiry & AnyCondition & Without<"lease">;
+  & Target & Expiry & AnyCondition & Without<"lease" | "keep_ttl">;
 
-export type Operation = Put | Delete | Add | Check;
+/** Changes only a record's expiry. The batch fails if the key has no record. */
+export type Expire = { op: "expire" } & Target & Expiry & ({ ttlMs: number } | { ttl: string }) & AnyCondition
+  & Without<"value" | "lease" | "keep_ttl" | "min" | "max">;
+
+/** Removes a record's expiry. The batch fails if the key has no record. */
+export type Persist = { op: "persist" } & KeyOnly & AnyCondition;
+
+export type Operation = Put | Delete | Add | Expire | Persist | Check;
+
+/** What an operation of a batch has done. */
+export interface Result {
+  revision: string | null;
+  /** The new value after an add: a number, or from 2^53 on a BigInt. */
+  sum: Amount | null;
+  /** With `print_old`: the value before the operation, if there was one. */
+  previous: Uint8Array | null;
+}
 
 export interface ClientOptions {
   /** For URLs: the output of `kvctl token create`. */
@@ -64,6 +83,19 @@ export interface PutOptions extends Abortable {
   ttlMs?: number;
   /** The id of the lease with which the record ends. */
   lease?: string;
+  /** The record keeps its expiry and its lease. In `compareAndSet`, that is the default. */
+  keepTtl?: boolean;
+}
+
+export interface ConditionalPutOptions extends PutOptions {
+  /** Puts the value only if the key has no record. */
+  ifAbsent?: boolean;
+  /** Puts the value only if the key has a record. */
+  ifPresent?: boolean;
+}
+
+export interface ExpireOptions extends Abortable {
+  ttlMs: number;
 }
 
 export interface AddOptions extends Abortable {
@@ -81,7 +113,28 @@ export interface LeaseOptions {
   signal?: AbortSignal;
 }
 
-export interface ScanOptions extends ReadOptions {
+export interface ListOptions extends ReadOptions {
+  /** The first key that may appear. */
+  start?: string | null;
+  /** The most records. For a page, the default is 1,000. */
+  limit?: number;
+  /** The records then have empty values. */
+  keysOnly?: boolean;
+}
+
+export interface PageOptions extends ListOptions {
+  /** That of the page before. */
+  cursor?: string | null;
+}
+
+export interface Page {
+  records: KvdRecord[];
+  /** Continues the listing, and is null at its end. */
+  cursor: string | null;
+}
+
+/** `start`, `limit` and `keysOnly` imply `paged`. */
+export interface ScanOptions extends ListOptions {
   /** Reads a hash tag page by page, which has no limit of size, and may show half a batch. */
   paged?: boolean;
 }
@@ -123,7 +176,9 @@ export class KvdError extends Error {
 }
 
 export class KvdRecord {
-  constructor(key: string, value: Uint8Array, revision: string, lease?: string | null, stale?: boolean);
+  constructor(
+    key: string, value: Uint8Array, revision: string, lease?: string | null, stale?: boolean, expiresAt?: Date | null,
+  );
   key: string;
   value: Uint8Array;
   revision: string;
@@ -131,7 +186,10 @@ export class KvdRecord {
   lease: string | null;
   /** True if a read with `staleOk` has reached no primary, so that the record may be out of date. */
   stale?: boolean;
+  /** By the cluster's clock. It is null if the record has no time to live. */
+  expiresAt: Date | null;
   get text(): string;
+  json<T = any>(): T;
   /** An operation that fails its batch if the record has changed. */
   get check(): Check;
 }
@@ -141,17 +199,34 @@ export class Client {
   /** Takes a connection string, or a list of URLs. Without either, the client finds the string as kvctl does. */
   constructor(urls?: string | string[], options?: ClientOptions);
 
-  /** Returns null if the key has no record. */
+  /** Returns null if the key has no record. Concurrent gets share a request, but fail and abort separately. */
   get(key: string, options?: ReadOptions): Promise<KvdRecord | null>;
+
+  /** Returns the parsed value, or null if the key has no record. */
+  getJson<T = any>(key: string, options?: ReadOptions): Promise<T | null>;
 
   /** Returns a record or null for each key. Up to 1,000 keys with one {hash tag} are read at one moment. */
   getMany(keys: readonly string[], options?: ReadOptions): Promise<(KvdRecord | null)[]>;
 
-  /** Returns the new revision. */
-  put(key: string, value: Value, options?: PutOptions): Promise<string>;
+  /** Returns the new revision. Without an option, the record never expires. */
+  put(key: string, value: Value, options?: PutOptions & Without<"ifAbsent" | "ifPresent">): Promise<string>;
+  /** Returns the new revision, or null if the condition fails. */
+  put(key: string, value: Value, options?: ConditionalPutOptions): Promise<string | null>;
 
-  /** Puts the value only if the record has this revision. Null requires that the key has no record. */
+  /** As `put`, with the value in JSON. */
+  putJson(key: string, value: unknown, options?: ConditionalPutOptions): Promise<string | null>;
+
+  /**
+   * Puts the value only if the record has this revision. Null requires that the key has no record. Without `ttlMs`
+   * and `lease`, the record keeps its expiry and its lease, unless `keepTtl` is false.
+   */
   compareAndSet(key: string, revision: string | null | undefined, value: Value, options?: PutOptions): Promise<boolean>;
+
+  /** Lets the record end after `ttlMs`. It keeps its value, and gets a new revision. False if there is no record. */
+  expire(key: string, options: ExpireOptions): Promise<boolean>;
+
+  /** Removes the record's expiry. Returns false if there is no record. */
+  persist(key: string, options?: Abortable): Promise<boolean>;
 
   /** Returns whether the key had a record. */
   delete(key: string, options?: Abortable): Promise<boolean>;
@@ -164,6 +239,12 @@ export class Client {
 
   /** Applies operations atomically. Returns false, and changes nothing, if a condition or a bound fails. */
   batch(operations: readonly Operation[], options?: Abortable): Promise<boolean>;
+
+  /** As `batch`, but returns a result for each operation, or null if the batch has changed nothing. */
+  execute(operations: readonly Operation[], options?: Abortable): Promise<Result[] | null>;
+
+  /** Returns `limit` records with a prefix, or fewer at the end. They begin at the key `start`, or at a cursor. */
+  page(prefix: string, options?: PageOptions): Promise<Page>;
 
   /**
    * Yields the records with a prefix, in key order. A prefix with a {hash tag} is read at one moment. Above 256 MiB,

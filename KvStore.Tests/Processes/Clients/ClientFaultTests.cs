@@ -36,7 +36,7 @@ internal sealed class ClientFaultTests
 
     [Test]
     public void Python_copes_with(
-        [Values("slow_lookups", "untrusted_certificate", "slow_connections", "blocked_loop", "fork", "suspend", "cancellation")] string fault) =>
+        [Values("slow_lookups", "untrusted_certificate", "slow_connections", "blocked_loop", "fork", "suspend", "cancellation", "no_poll")] string fault) =>
         Run(Python, "faults.py", fault);
 
     [Test]

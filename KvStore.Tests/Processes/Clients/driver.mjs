@@ -38,6 +38,15 @@ async function call(urls, timeout, method, key, ...rest) {
     case "is_lost": return open.get(key).held.lost.aborted;
     case "has_problem": return open.get(key).held.problem !== null;
     case "release": return open.get(key).release();
+    case "begin_gets": return key.forEach(each => {
+      const stop = new AbortController();
+      const result = kv.get(each, { signal: stop.signal })
+        .catch(error => error === stop.signal.reason ? "cancelled" : Promise.reject(error));
+      result.catch(() => {});
+      open.set(each, { stop, result });
+    });
+    case "cancel_get": return open.get(key).stop.abort();
+    case "end_get": return open.get(key).result;
     case "scan": {
       const records = [];
       for await (const record of kv.scan(key, { paged: rest[0] })) records.push(record);

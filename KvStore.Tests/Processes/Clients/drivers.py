@@ -80,6 +80,19 @@ class Asyncio(Blocking):
         self._loop = asyncio.new_event_loop()
         threading.Thread(target=self._loop.run_forever, daemon=True).start()
 
+    def call(self, urls: Any, timeout: float, method: str, key: Any, *rest: Any) -> Any:
+        if method == "begin_gets":
+            kv = self._client(urls, timeout)
+            return self._run(lambda: self._open.update({each: asyncio.create_task(kv.get(each)) for each in key}))
+        if method == "cancel_get":
+            return self._run(self._open[key].cancel)
+        if method == "end_get":
+            self._run(lambda: asyncio.wait([self._open[key]]))
+            return "cancelled" if self._open[key].cancelled() else texts(self._open[key].result())
+        if method == "close":
+            return self._run(self._client(urls, timeout).close)
+        return super().call(urls, timeout, method, key, *rest)
+
     def _run(self, call: Any) -> Any:
         async def run() -> Any:
             result = call()

@@ -5,6 +5,7 @@ import contextlib
 import itertools
 import os
 import re
+import select
 import shutil
 import signal
 import socket
@@ -41,6 +42,10 @@ class Relay:
         for each in self._sockets:
             with contextlib.suppress(OSError):
                 each.shutdown(socket.SHUT_RDWR)
+
+    def drop_connections(self) -> None:
+        for each in self._sockets[1:]:
+            each.shutdown(socket.SHUT_RDWR)
 
     def _accept(self) -> None:
         with contextlib.suppress(OSError):
@@ -249,6 +254,20 @@ def cancellation() -> None:
             interrupt_blocking(variant)
             asyncio.run(end_loop(variant))
         wait_until_free()
+
+
+def no_poll() -> None:
+    """As on Windows. Each way sends more than a socket's buffer takes, and notices the end of an idle connection."""
+    for has_poll in True, False:
+        if not has_poll:
+            del select.poll
+        for scheme in "http", "https":
+            relay, value = Relay(), os.urandom(12 << 20)
+            client = Client([f"{scheme}://127.0.0.1:{relay.port}"], ca_file=ca, timeout=180)
+            client.put(key, value)
+            assert client.get(key).value == value and client.delete(key)
+            relay.drop_connections()
+            assert client.get(key) is None
 
 
 def gevent() -> None:

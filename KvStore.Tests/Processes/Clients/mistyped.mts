@@ -29,6 +29,13 @@ const operations: Operation[] = [
   { op: "check", key: "k" },
   // @ts-expect-error
   { op: "delete", key: "k", if_present: false },
+  { op: "put", key: "k", value: "v", keep_ttl: true },
+  { op: "expire", key: "k", ttlMs: 5 },
+  { op: "persist", key: "k", if_version: "1" },
+  // @ts-expect-error
+  { op: "expire", key: "k" },
+  // @ts-expect-error
+  { op: "put", key: "k", value: "v", keep_ttl: true, ttlMs: 5 },
 ];
 const fence: bigint = await kv.lock("k", async held => await kv.batch([held.check, ...operations]) ? held.fence : 0n);
 // @ts-expect-error
@@ -38,3 +45,12 @@ await kv.put("k", `${fence}`, { ttl: 5 });
 for await (const records of new Client().watch("k", { staleOk: true })) console.log(records.stale, record?.stale);
 // @ts-expect-error
 await new Client("kvd://").lock("k", () => {}, { staleOk: true });
+const revision: string = await kv.put("k", "v", { keepTtl: true });
+// @ts-expect-error
+const refused: string = await kv.put("k", revision, { ifAbsent: true });
+// @ts-expect-error
+await kv.expire("k", 60);
+const { records, cursor } = await kv.page("k", { start: "k1", limit: 20, keysOnly: true });
+await kv.page("k", { cursor });
+const expiry: Date | null = records[0].expiresAt;
+console.log(expiry, (await kv.getJson<{ name: string }>("k"))?.name, (await kv.execute(operations))?.[0].sum);

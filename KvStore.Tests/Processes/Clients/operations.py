@@ -1,5 +1,7 @@
 """Uses the types of a batch. `mypy --strict` reports each "type: ignore" that suppresses no error."""
 
+from datetime import timedelta
+
 import kvd
 
 
@@ -31,11 +33,18 @@ def is_stale(kv: kvd.Client) -> bool:
     return next(kv.watch("k", stale_ok=True)).stale or plain["k"].stale
 
 
+def only_a_conditional_put_may_return_none(kv: kvd.Client) -> None:
+    kv.put("k", "v", timedelta(hours=1)).upper()
+    kv.put("k", "v", if_absent=True).upper()  # type: ignore
+    kv.batch([kvd.Expire(op="expire", key="k", ttl=timedelta(hours=1)), kvd.Persist(op="persist", key="k")])
+
+
 def mistakes_fail() -> None:
     kvd.Put(op="put", key="k")  # type: ignore
     kvd.Put(op="put", key="k", value=5)  # type: ignore
     kvd.Put(op="put", key="k", value="v", if_absnet=True)  # type: ignore
     kvd.Add(op="add", key="k", lease="0123456789abcdef")  # type: ignore
+    kvd.Expire(op="expire", key="k")  # type: ignore
     kvd.Delete(op="put", key="k")  # type: ignore
     writes: list[kvd.Operation] = []
     writes.append({"op": "remove", "key": "k"})  # type: ignore

@@ -369,6 +369,10 @@ def examples():
     for name in "ada", "bob":
         kv.put("{shop}/bank/" + name, "10")
     assert reference.move(3) and [record.text for record in kv.scan("{shop}/bank/")] == ["7", "13"]
+    for number in range(21):
+        kv.put_json(f"{{shop}}/orders/{number:02}", number)
+    first, cursor = reference.orders()
+    assert first == list(range(20)) and reference.orders(cursor) == ([20], None)
     reference.announce(lambda: done.append(kv.get("{shop}/web/a").text))
     assert done[-1] == "10.0.0.7:8080" and kv.get("{shop}/web/a") is None
 

@@ -1,28 +1,24 @@
-"""`Client` blocks, and `AsyncClient` has the same methods for asyncio.
-
-Only the latter has logic: `Client` runs its coroutines over blocking sockets, so they never suspend and need no event
-loop.
-"""
+"""`AsyncClient`, which has the logic of all public methods."""
 
 from __future__ import annotations
 
-import json
 import math
-from collections.abc import AsyncIterator, Iterable, Iterator, Mapping, Sequence
-from typing import overload
+from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
+from typing import Any, overload
 
-from .arguments import (_amount, _invalid, _key, _operation, _prefix, _put_query, _read, _revision, _seconds, _ttl,
-                        _value)
-from .cancellation import _Scope
-from .documents import _field, _record, _record_of
+from .arguments import (_amount, _flag, _invalid, _json_value, _key, _limit, _prefix, _put_condition, _put_query, _read,
+                        _required_ttl, _revision, _seconds, _ttl, _value)
+from .documents import _result_of
 from .errors import _unless_condition_fails
-from .http import _Reply
-from .leases import _Acquiring, AsyncLease, AsyncLock, AsyncRegistration, Lease, Lock, Registration
-from .records import Record, Records
+from .gathering import _Gatherer
+from .leases import _Acquiring, AsyncLease, AsyncLock, AsyncRegistration
+from .reads import _get_together, _key_texts
+from .records import _Duration, Page, Record, Records, Result
 from .routing import _Nodes
-from .runtimes import _Tasks, _Threads, _items, _items_async, _run
+from .runtimes import _Tasks, _items_async
 from .scans import _Scan
 from .watches import _Watch
+from .writes import _apply_batch, _put_if, _replace_value, _set_expiry, _write
 
 _KEYS_PER_GET = 1000
 
@@ -31,76 +27,127 @@ class AsyncClient:
     """Writes are strong and apply at most once. Reads use a quorum. A cancelled write may still take effect.
 
     `urls` is a connection string, or a list of URLs. Without it, the client finds the string as kvctl does.
-    A request tries the nodes in turn for `timeout` seconds, each for a third of that. All durations are in seconds.
+    A request tries the nodes in turn for `timeout` seconds, each for a third of that. Durations are in seconds,
+    or a `timedelta`.
     """
 
     def __init__(self, urls: str | Sequence[str] | None = None, token: str | None = None, ca_file: str | None = None,
-                 timeout: float = 15) -> None:
+                 timeout: _Duration = 15) -> None:
         self._nodes = _Nodes(urls, token, ca_file, _seconds("timeout", timeout, least=0.001), _Tasks())
 
     async def get(self, key: str, *, stale_ok: bool = False) -> Record | None:
-        """Returns None if the key has no record. With `stale_ok`, a read needs no majority."""
-        return await self._get(_key(key), stale_ok=stale_ok)
+        """Returns None if the key has no record. With `stale_ok`, a read needs no majority.
+
+        Concurrent gets share a request, but each has its own error and cancellation.
+        """
+        encoded, read, gatherers = _key(key), _read(stale_ok), self._nodes.pool.gatherers
+        if read not in gatherers:
+            gatherers[read] = _Gatherer(self._nodes, read)
+        return await gatherers[read].get(encoded)
+
+    async def get_json(self, key: str, *, stale_ok: bool = False) -> Any:
+        """Returns the parsed value, or None if the key has no record."""
+        record = await self.get(key, stale_ok=stale_ok)
+        return None if record is None else record.json()
 
     async def get_many(self, keys: Iterable[str], *, stale_ok: bool = False) -> list[Record | None]:
         """Returns a record or None for each key. Up to 1,000 keys with one {hash tag} are read at one moment."""
         if isinstance(keys, (str, bytes)):
             raise TypeError("keys must be a list of keys")
-        wanted = [{"key": _field(_key(key))} for key in keys]
+        wanted, read = _key_texts(list(keys)), _read(stale_ok)
         records: list[Record | None] = []
         for first in range(0, len(wanted), _KEYS_PER_GET):
-            part = wanted[first:first + _KEYS_PER_GET]
-            body = json.dumps(part).encode()
-            reply = await self._nodes.request("POST", "get", {"read": _read(stale_ok)}, body=body, lines=len(part))
-            records += [_record_of(line) if line["found"] else None for line in reply.documents]
+            records += await _get_together(self._nodes, wanted[first:first + _KEYS_PER_GET], read)
         return records
 
-    async def put(self, key: str, value: str | bytes, ttl: float | None = None, *, lease: str | None = None) -> str:
-        """Returns the new revision. The record ends after `ttl`, or with the lease that has this id."""
-        return (await self._write("PUT", "keys/", _put_query(key, ttl, lease), _value(value))).revision
+    @overload
+    async def put(self, key: str, value: str | bytes, ttl: _Duration | None = None, *, lease: str | None = None,
+                  keep_ttl: bool = False) -> str: ...
 
-    async def compare_and_set(self, key: str, revision: str | None, value: str | bytes, ttl: float | None = None, *,
-                              lease: str | None = None) -> bool:
-        """Puts the value only if the record has this revision. None requires that the key has no record."""
+    @overload
+    async def put(self, key: str, value: str | bytes, ttl: _Duration | None = None, *, lease: str | None = None,
+                  keep_ttl: bool = False, if_absent: bool = False, if_present: bool = False) -> str | None: ...
+
+    async def put(self, key: str, value: str | bytes, ttl: _Duration | None = None, *, lease: str | None = None,
+                  keep_ttl: bool = False, if_absent: bool = False, if_present: bool = False) -> str | None:
+        """Returns the new revision, or None if the condition fails.
+
+        The record ends after `ttl`, with the lease that has this id, with `keep_ttl` when the old one would, or never.
+        """
+        query, data = _put_query(key, ttl, lease, keep_ttl), _value(value)
+        if condition := _put_condition(if_absent, if_present):
+            return await _put_if(self._nodes, query, data, condition)
+        return (await _write(self._nodes, "PUT", "keys/", query, data)).revision
+
+    async def put_json(self, key: str, value: object, ttl: _Duration | None = None, *, lease: str | None = None,
+                       keep_ttl: bool = False, if_absent: bool = False, if_present: bool = False) -> str | None:
+        """As `put`, with the value in JSON."""
+        return await self.put(key, _json_value(value), ttl, lease=lease, keep_ttl=keep_ttl, if_absent=if_absent,
+                              if_present=if_present)
+
+    async def compare_and_set(self, key: str, revision: str | None, value: str | bytes, ttl: _Duration | None = None,
+                              *, lease: str | None = None, keep_ttl: bool = True) -> bool:
+        """Puts the value only if the record has this revision. None requires that the key has no record.
+
+        Without `ttl` and `lease`, the record keeps its expiry and its lease, unless `keep_ttl` is False.
+        """
+        if _flag("keep_ttl", keep_ttl) and revision is not None and ttl is None and lease is None:
+            return await _replace_value(self._nodes, _key(key), _revision(revision), _value(value))
         condition = {"If-None-Match": "*"} if revision is None else {"If-Match": f'"{_revision(revision)}"'}
-        with _unless_condition_fails():
-            await self._write("PUT", "keys/", _put_query(key, ttl, lease), _value(value), condition)
-            return True
-        return False
+        return await _put_if(self._nodes, _put_query(key, ttl, lease), _value(value), condition) is not None
+
+    async def expire(self, key: str, ttl: _Duration) -> bool:
+        """Lets the record end after `ttl`. It keeps its value, and gets a new revision. False if there is no record."""
+        return await _set_expiry(self._nodes, _key(key), _required_ttl(ttl))
+
+    async def persist(self, key: str) -> bool:
+        """Removes the record's expiry. Returns False if there is no record."""
+        return await _set_expiry(self._nodes, _key(key), None)
 
     async def delete(self, key: str) -> bool:
         """Returns whether the key had a record."""
-        return bool((await self._write("DELETE", "keys/", {"key": _key(key)})).documents[0]["existed"])
+        return bool((await _write(self._nodes, "DELETE", "keys/", {"key": _key(key)})).documents[0]["existed"])
 
     async def add(self, key: str, by: int = 1, *, min: int | None = None, max: int | None = None,
-                  ttl: float | None = None) -> int | None:
+                  ttl: _Duration | None = None) -> int | None:
         """Returns the counter's new value. If that would be out of bounds, it changes nothing and returns None."""
         if min is not None and max is not None and int(_amount("min", min)) > int(_amount("max", max)):
             raise _invalid("'min' must not be above 'max'")
         bounds = {name: _amount(name, bound) for name, bound in (("min", min), ("max", max)) if bound is not None}
         query = {"key": _key(key), "by": _amount("by", by), "ttl": _ttl(ttl), **bounds}
         with _unless_condition_fails():
-            return int((await self._write("POST", "add/", query)).documents[0]["sum"])
+            return int((await _write(self._nodes, "POST", "add/", query)).documents[0]["sum"])
         return None
 
     async def batch(self, operations: Sequence[Mapping[str, object]]) -> bool:
         """Applies operations such as {"op": "put", "key": "{tag}k", "value": "v"} atomically.
 
         Returns False, and changes nothing, if a condition or a bound fails.
-        A type checker checks the fields of a `Put`, `Add`, `Delete` or `Check`, and of a `list[Operation]`.
+        A type checker checks the fields of types such as `Put`, and of a `list[Operation]`.
         """
-        checked = [_operation(operation) for operation in operations]
-        with _unless_condition_fails():
-            await self._write("POST", "batch", {}, json.dumps(checked).encode(), lines=len(checked))
-            return True
-        return False
+        return await _apply_batch(self._nodes, operations) is not None
 
-    def scan(self, prefix: str, *, stale_ok: bool = False, paged: bool = False) -> AsyncIterator[Record]:
+    async def execute(self, operations: Sequence[Mapping[str, object]]) -> list[Result] | None:
+        """As `batch`, but returns a result for each operation, or None if the batch has changed nothing."""
+        lines = await _apply_batch(self._nodes, operations)
+        return None if lines is None else [_result_of(line) for line in lines]
+
+    async def page(self, prefix: str, *, start: str | None = None, limit: int = 1000, cursor: str | None = None,
+                   keys_only: bool = False, stale_ok: bool = False) -> Page:
+        """Returns `limit` records with a prefix, or fewer at the end. They begin at the key `start`, or at a cursor.
+
+        With `keys_only`, the values are empty.
+        """
+        return await _Scan(self._nodes, prefix, stale_ok, True, start, _limit(limit), keys_only, cursor).page()
+
+    def scan(self, prefix: str, *, stale_ok: bool = False, paged: bool = False, start: str | None = None,
+             limit: int | None = None, keys_only: bool = False) -> AsyncIterator[Record]:
         """Yields the records with a prefix, in key order. A prefix with a {hash tag} is read at one moment.
 
         Above 256 MiB, that raises "too_large". `paged` reads page by page instead, which may show half a batch.
+        So do `start`, `limit` and `keys_only`, which are as in `page`.
         """
-        return _items_async(_Scan(self._nodes, _prefix(prefix), stale_ok, paged).next)
+        return _items_async(_Scan(self._nodes, prefix, stale_ok, paged, start, limit, keys_only).next)
 
     @overload
     def watch(self, prefix: str) -> AsyncIterator[dict[str, Record]]: ...
@@ -112,7 +159,7 @@ class AsyncClient:
         """Yields all records with a prefix: at once, and after changes. From then on it outlasts any outage."""
         return _items_async(_Watch(self._nodes, _prefix(prefix), stale_ok).next)
 
-    def lock(self, key: str, ttl: float = 15, wait: float = math.inf) -> _Acquiring[AsyncLock]:
+    def lock(self, key: str, ttl: _Duration = 15, wait: _Duration = math.inf) -> _Acquiring[AsyncLock]:
         """Acquires a lock, for a `with` statement. Raises "condition_failed" if it is still held after `wait`.
 
         The end of the block raises "lease_gone" if the lock was lost.
@@ -120,11 +167,11 @@ class AsyncClient:
         """
         return _Acquiring(AsyncLock(self, key, ttl)._acquire(_seconds("wait", wait, least=-math.inf)))
 
-    def grant(self, name: str, ttl: float = 15) -> _Acquiring[AsyncLease]:
+    def grant(self, name: str, ttl: _Duration = 15) -> _Acquiring[AsyncLease]:
         """Grants a lease, for a `with` statement. Its records need the {hash tag} of its name, and end with it."""
         return _Acquiring(AsyncLease(self, name, ttl)._grant())
 
-    def register(self, key: str, value: str | bytes, ttl: float = 15) -> _Acquiring[AsyncRegistration]:
+    def register(self, key: str, value: str | bytes, ttl: _Duration = 15) -> _Acquiring[AsyncRegistration]:
         """Keeps a record during a `with` statement, and writes it again if it is lost. It replaces no other record.
 
         It waits for twice the `ttl` until another client's record expires, and then raises "condition_failed".
@@ -140,104 +187,3 @@ class AsyncClient:
 
     async def __aexit__(self, *_: object) -> None:
         await self.close()
-
-    async def _get(self, key: bytes, timeout: float | None = None, scope: _Scope | None = None,
-                   stale_ok: bool = False) -> Record | None:
-        query = {"key": key, "read": _read(stale_ok)}
-        reply = await self._nodes.request("GET", "keys/", query, timeout=timeout, scope=scope)
-        if reply.status == 404:
-            return None
-        return _record(key, reply.body, reply.revision, reply.headers.get("kvd-lease"), reply.headers["kvd-achieved"])
-
-    async def _write(self, method: str, path: str, query: Mapping[str, object], body: bytes = b"",
-                     condition: Mapping[str, str] | None = None, lines: int = 1) -> _Reply:
-        headers = {**(condition or {}), "Idempotency-Key": self._nodes.ids.new(self._nodes.timeout)}
-        return await self._nodes.request(method, path, query, headers=headers, body=body, lines=lines)
-
-
-class Client:
-    """Is safe for threads and forks. Writes are strong and apply at most once. Reads use a quorum.
-
-    `urls` is a connection string, or a list of URLs. Without it, the client finds the string as kvctl does.
-    A request tries the nodes in turn for `timeout` seconds, each for a third of that. All durations are in seconds.
-    """
-
-    def __init__(self, urls: str | Sequence[str] | None = None, token: str | None = None, ca_file: str | None = None,
-                 timeout: float = 15) -> None:
-        self._inner = AsyncClient(urls, token, ca_file, timeout)
-        self._inner._nodes.runtime = _Threads()
-
-    def get(self, key: str, *, stale_ok: bool = False) -> Record | None:
-        """Returns None if the key has no record. With `stale_ok`, a read needs no majority."""
-        return _run(self._inner.get(key, stale_ok=stale_ok))
-
-    def get_many(self, keys: Iterable[str], *, stale_ok: bool = False) -> list[Record | None]:
-        """Returns a record or None for each key. Up to 1,000 keys with one {hash tag} are read at one moment."""
-        return _run(self._inner.get_many(keys, stale_ok=stale_ok))
-
-    def put(self, key: str, value: str | bytes, ttl: float | None = None, *, lease: str | None = None) -> str:
-        """Returns the new revision. The record ends after `ttl`, or with the lease that has this id."""
-        return _run(self._inner.put(key, value, ttl, lease=lease))
-
-    def compare_and_set(self, key: str, revision: str | None, value: str | bytes, ttl: float | None = None, *,
-                        lease: str | None = None) -> bool:
-        """Puts the value only if the record has this revision. None requires that the key has no record."""
-        return _run(self._inner.compare_and_set(key, revision, value, ttl, lease=lease))
-
-    def delete(self, key: str) -> bool:
-        """Returns whether the key had a record."""
-        return _run(self._inner.delete(key))
-
-    def add(self, key: str, by: int = 1, *, min: int | None = None, max: int | None = None,
-            ttl: float | None = None) -> int | None:
-        """Returns the counter's new value. If that would be out of bounds, it changes nothing and returns None."""
-        return _run(self._inner.add(key, by, min=min, max=max, ttl=ttl))
-
-    def batch(self, operations: Sequence[Mapping[str, object]]) -> bool:
-        """Applies each `Operation`, or none. Returns False if a condition or a bound fails."""
-        return _run(self._inner.batch(operations))
-
-    def scan(self, prefix: str, *, stale_ok: bool = False, paged: bool = False) -> Iterator[Record]:
-        """Yields the records with a prefix, in key order. A prefix with a {hash tag} is read at one moment.
-
-        Above 256 MiB, that raises "too_large". `paged` reads page by page instead, which may show half a batch.
-        """
-        return _items(_Scan(self._inner._nodes, _prefix(prefix), stale_ok, paged).next)
-
-    @overload
-    def watch(self, prefix: str) -> Iterator[dict[str, Record]]: ...
-
-    @overload
-    def watch(self, prefix: str, *, stale_ok: bool) -> Iterator[Records]: ...
-
-    def watch(self, prefix: str, *, stale_ok: bool = False) -> Iterator[dict[str, Record]]:
-        """Yields all records with a prefix: at once, and after changes. From then on it outlasts any outage."""
-        return _items(_Watch(self._inner._nodes, _prefix(prefix), stale_ok).next)
-
-    def lock(self, key: str, ttl: float = 15, wait: float = math.inf) -> Lock:
-        """Acquires a lock, for a `with` statement. Raises "condition_failed" if it is still held after `wait`.
-
-        The end of the block raises "lease_gone" if the lock was lost.
-        """
-        return Lock(_run(self._inner.lock(key, ttl, wait)))
-
-    def grant(self, name: str, ttl: float = 15) -> Lease:
-        """Grants a lease, for a `with` statement. Its records need the {hash tag} of its name, and end with it."""
-        return Lease(_run(self._inner.grant(name, ttl)))
-
-    def register(self, key: str, value: str | bytes, ttl: float = 15) -> Registration:
-        """Keeps a record during a `with` statement, and writes it again if it is lost. It replaces no other record."""
-        return Registration(_run(self._inner.register(key, value, ttl)))
-
-    def close(self) -> None:
-        """Ends the watches that have begun, and closes the idle connections. Waiting locks raise "cancelled".
-
-        So do requests that still run 0.3 seconds later. Any thread or signal handler may call it.
-        """
-        self._inner._nodes.close()
-
-    def __enter__(self) -> Client:
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self.close()

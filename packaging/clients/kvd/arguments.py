@@ -2,20 +2,24 @@
 
 from __future__ import annotations
 
+import json
 import math
 import numbers
 import re
 from collections.abc import Mapping
+from datetime import timedelta
 from typing import Any
 
 from .documents import _field
 from .errors import _InvalidArgument, KvdError
 from .http import _duration
+from .limits import _KEY_BYTES
 
 # The fields of each operation of a batch, besides those of all.
-_FIELDS = {"put": ("value", "ttl", "lease"), "add": ("value", "min", "max", "ttl"), "delete": (), "check": ()}
+_FIELDS = {"put": ("value", "ttl", "lease", "keep_ttl"), "add": ("value", "min", "max", "ttl"), "delete": (),
+           "expire": ("ttl",), "persist": (), "check": ()}
+_REQUIRED_FIELDS = {"put": ("key", "value"), "expire": ("key", "ttl")}
 _COMMON_FIELDS = ("op", "key", "if_absent", "if_present", "if_version", "print_old")
-_KEY_BYTES = 4096
 
 
 def _invalid(message: str) -> KvdError:
@@ -23,6 +27,8 @@ def _invalid(message: str) -> KvdError:
 
 
 def _prefix(prefix: object, name: str = "prefix") -> bytes:
+    if type(prefix) is str:
+        return prefix.encode("utf-8", "surrogateescape")
     if prefix is None or isinstance(prefix, (list, tuple, set, Mapping)):
         raise TypeError(f"the argument '{name}' must be a string, not {_type_of(prefix)}")
     return bytes(prefix) if isinstance(prefix, (bytes, bytearray)) else str(prefix).encode(errors="surrogateescape")
@@ -43,6 +49,26 @@ def _value(value: object) -> bytes:
     return value.encode() if isinstance(value, str) else bytes(value)
 
 
+def _json_value(value: object) -> bytes:
+    # A lone surrogate becomes an escape of JSON.
+    text = json.dumps(value, ensure_ascii=False, allow_nan=False, separators=(",", ":"))
+    return text.encode(errors="backslashreplace")
+
+
+def _limit(limit: object) -> int:
+    if not isinstance(limit, int) or isinstance(limit, bool):
+        raise TypeError(f"the argument 'limit' must be an integer, not {_type_of(limit)}")
+    if limit < 1:
+        raise _invalid(f"'limit' must be at least 1, not {limit}")
+    return limit
+
+
+def _cursor(cursor: object) -> str | None:
+    if cursor is None or (isinstance(cursor, str) and re.fullmatch(r"[!-~]+", cursor)):
+        return cursor
+    raise _invalid("'cursor' must be the field cursor of a page")
+
+
 def _amount(name: str, amount: object) -> str:
     if amount is None:
         raise TypeError(f"the argument '{name}' must be an integer, not None")
@@ -52,8 +78,10 @@ def _amount(name: str, amount: object) -> str:
 
 
 def _seconds(name: str, seconds: Any, least: float, most: float = math.inf) -> float:
+    if isinstance(seconds, timedelta):
+        seconds = seconds.total_seconds()
     if not isinstance(seconds, numbers.Number):
-        raise TypeError(f"the argument '{name}' must be a number of seconds, not {_type_of(seconds)}")
+        raise TypeError(f"the argument '{name}' must be a number of seconds or a timedelta, not {_type_of(seconds)}")
     number: Any = seconds
     if not least <= float(number) <= most:
         raise _invalid(f"'{name}' must be from {least:.10g} to {most:.10g} seconds, not {seconds}")
@@ -71,7 +99,11 @@ def _read(stale_ok: object) -> str:
 
 
 def _ttl(ttl: object) -> str | None:
-    return None if ttl is None else _duration(_seconds("ttl", ttl, least=1e-9, most=36500 * 86400))
+    return None if ttl is None else _required_ttl(ttl)
+
+
+def _required_ttl(ttl: object) -> str:
+    return _duration(_seconds("ttl", ttl, least=1e-9, most=36500 * 86400))
 
 
 def _revision(revision: object) -> str:
@@ -86,10 +118,23 @@ def _lease(lease: object) -> str:
     return lease
 
 
-def _put_query(key: object, ttl: object, lease: object) -> dict[str, object]:
+def _keeps_ttl(keep_ttl: object, ttl: object, lease: object) -> bool:
+    if _flag("keep_ttl", keep_ttl) and (ttl is not None or lease is not None):
+        raise _invalid("keep_ttl goes with neither a ttl nor a lease")
+    return bool(keep_ttl)
+
+
+def _put_query(key: object, ttl: object, lease: object, keep_ttl: object = False) -> dict[str, object]:
     if ttl is not None and lease is not None:
         raise _invalid("a record has a ttl or a lease, not both")
-    return {"key": _key(key), "ttl": _ttl(ttl), "lease": None if lease is None else _lease(lease)}
+    return {"key": _key(key), "ttl": _ttl(ttl), "lease": None if lease is None else _lease(lease),
+            "keep_ttl": "true" if _keeps_ttl(keep_ttl, ttl, lease) else None}
+
+
+def _put_condition(if_absent: object, if_present: object) -> dict[str, str]:
+    if _flag("if_absent", if_absent) & _flag("if_present", if_present):
+        raise _invalid("if_absent and if_present exclude each other")
+    return {"If-None-Match": "*"} if if_absent else {"If-Match": "*"} if if_present else {}
 
 
 def _operation(operation: object) -> dict[str, object]:
@@ -97,7 +142,7 @@ def _operation(operation: object) -> dict[str, object]:
         raise _invalid(f"an operation must be a dict whose \"op\" is one of {', '.join(_FIELDS)}")
     kind, fields = operation["op"], dict(operation)
     known = _COMMON_FIELDS + _FIELDS[kind]
-    for name in (*fields, "key", *(["value"] if kind == "put" else [])):
+    for name in (*fields, *_REQUIRED_FIELDS.get(kind, ("key",))):
         if name not in known:
             raise _invalid(f"the operation {kind} has no field {name!r}, but {', '.join(known)}")
         if fields.get(name) is None:
@@ -110,6 +155,8 @@ def _operation(operation: object) -> dict[str, object]:
         fields["value"] = _field(_value(fields["value"]))
     if not isinstance(fields.get("ttl", ""), str):
         fields["ttl"] = _ttl(fields["ttl"])
+    if _keeps_ttl(fields.pop("keep_ttl", False), fields.get("ttl"), fields.get("lease")):
+        fields["keep_ttl"] = True
     for name, check in ("lease", _lease), ("if_version", _revision):
         if name in fields:
             check(fields[name])

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-import contextlib
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 
 from .errors import KvdError
 
@@ -20,16 +19,27 @@ class _Scope:
         for abort in self._aborts.copy():
             abort()
 
-    @contextlib.contextmanager
-    def aborting(self, abort: Callable[[], object]) -> Iterator[None]:
-        self._aborts.add(abort)
-        try:
-            if self.is_cancelled:
-                abort()
-            yield
-        finally:
-            self._aborts.discard(abort)
+    def aborting(self, abort: Callable[[], object]) -> _Aborting:
+        return _Aborting(self, abort)
 
     def check(self, outcome: str | None = None) -> None:
         if self.is_cancelled:
             raise KvdError("cancelled", "the client was closed", 499, outcome) from None
+
+
+class _Aborting:
+    """Each request enters one, and `contextlib.contextmanager` would cost three times as much."""
+
+    __slots__ = ("_scope", "_abort")
+
+    def __init__(self, scope: _Scope, abort: Callable[[], object]) -> None:
+        self._scope = scope
+        self._abort = abort
+
+    def __enter__(self) -> None:
+        self._scope._aborts.add(self._abort)
+        if self._scope.is_cancelled:
+            self._abort()
+
+    def __exit__(self, *_: object) -> None:
+        self._scope._aborts.discard(self._abort)

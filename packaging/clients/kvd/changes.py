@@ -7,6 +7,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from .cancellation import _Scope
+from .columns import _ACCEPT_COLUMNS
 from .documents import _bytes, _record
 from .errors import _TRANSIENT, KvdError
 from .limits import _PAUSE_SECONDS
@@ -14,7 +15,7 @@ from .records import Record, Records
 from .routing import _Nodes
 
 # The first of several pages would be downloaded in vain.
-_SINGLE_PAGE = {"Kvd-Single-Page": "true"}
+_SINGLE_PAGE = {**_ACCEPT_COLUMNS, "Kvd-Single-Page": "true"}
 # It sorts behind every time.
 _NEVER = "never"
 # Half of a page.
@@ -70,7 +71,9 @@ class _Changes:
             key, expiry = _bytes(change["key"]), change["expires_at"] or _NEVER
             self._bytes -= _size(records.pop(key, None))
             if change["value"] is not None:
-                records[key] = _record(key, _bytes(change["value"]), change["revision"], change["lease"]), expiry
+                value = _bytes(change["value"])
+                record = _record(key, value, change["revision"], change["lease"], change["expires_at"])
+                records[key] = record, expiry
                 self._bytes += _size(records[key])
                 self._first_expiry = min(self._first_expiry, expiry)
 

@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 import math
 import os
+import select
 import selectors
 import socket
 import ssl
@@ -18,6 +19,8 @@ from .limits import _HEAD_START_SECONDS, _LOOK_SECONDS, _REPLY_BYTES
 _Connection = Union["_SocketConnection", "_StreamConnection"]
 # A socket's family, and the argument of its `connect`.
 _Address = tuple[int, Any]
+# From 128 KiB on, each buffer would be mapped anew.
+_RECEIVE_BYTES = 100 << 10
 
 
 class _Race:
@@ -57,6 +60,8 @@ class _SocketConnection:
 
     _socket: socket.socket | None = None
     _is_aborted = False
+    # With it, the socket does not block, which saves half of the system calls. Windows has none, and uses timeouts.
+    _poll: Any = None
 
     async def open(self, addresses: Sequence[_Address], host: str | None, tls: ssl.SSLContext | None,
                    limit: float) -> None:
@@ -74,6 +79,10 @@ class _SocketConnection:
             self._socket = secure = tls.wrap_socket(plain, server_hostname=host, do_handshake_on_connect=False)
             self._limited(until)
             secure.do_handshake()
+        if hasattr(select, "poll"):
+            self._socket.setblocking(False)
+            self._poll = select.poll()
+            self._poll.register(self._socket, select.POLLIN)
 
     @property
     def tls(self) -> Any:
@@ -101,6 +110,8 @@ class _SocketConnection:
 
     def is_quiet(self) -> bool:
         """Whether an idle connection has received neither its end nor a page that answers no request."""
+        if self._poll is not None and not self._is_aborted and not self._is_readable(0):
+            return True
         try:
             idle = self._limited(0)
             idle.setblocking(False)
@@ -110,10 +121,32 @@ class _SocketConnection:
         return False
 
     async def send(self, data: bytes, until: float) -> None:
-        self._limited(until).sendall(data)
+        if self._poll is None:
+            return self._limited(until).sendall(data)
+        try:
+            sent = self._usable().send(data)
+        except (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError):
+            sent = 0
+        if sent < len(data):
+            self._limited(until).sendall(memoryview(data)[sent:])
+            self._usable().setblocking(False)
 
     async def receive(self, until: float) -> bytes:
-        return self._limited(until).recv(1 << 16)
+        if self._poll is None:
+            return self._limited(until).recv(_RECEIVE_BYTES)
+        while True:
+            usable = self._usable()
+            if not self._is_readable(max(1, 1000 * (until - time.monotonic()))):
+                raise TimeoutError("timed out")
+            try:
+                return usable.recv(_RECEIVE_BYTES)
+            except (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError):
+                # A part of a TLS record has arrived, or a record without data.
+                if time.monotonic() > until:
+                    raise TimeoutError("timed out") from None
+
+    def _is_readable(self, timeout_ms: float) -> bool:
+        return bool((isinstance(self._socket, ssl.SSLSocket) and self._socket.pending()) or self._poll.poll(timeout_ms))
 
     def keepalive(self, limit: float) -> contextlib.AbstractContextManager[None]:
         return _keepalive(self._socket, limit)
@@ -136,9 +169,13 @@ class _SocketConnection:
             self._socket.close()
 
     def _limited(self, until: float) -> socket.socket:
+        usable = self._usable()
+        usable.settimeout(max(0.001, until - time.monotonic()))
+        return usable
+
+    def _usable(self) -> socket.socket:
         if self._socket is None or self._is_aborted:
             raise ConnectionAbortedError("the connection was aborted")
-        self._socket.settimeout(max(0.001, until - time.monotonic()))
         return self._socket
 
 
@@ -151,6 +188,7 @@ class _StreamConnection(asyncio.Protocol):
         self._transport: Any = None
         self._received = bytearray()
         self._arrival: asyncio.Future[None] = self._loop.create_future()
+        self._wakes = 0
         self._has_ended = False
         self._failure: Exception | None = None
 
@@ -251,15 +289,26 @@ class _StreamConnection(asyncio.Protocol):
                 self._socket.shutdown(how)
 
     def _wake(self, _: object = None) -> None:
-        self._arrival.cancel()
+        self._wakes += 1
+        self._end_wait()
+
+    def _end_wait(self) -> None:
+        if not self._arrival.done():
+            self._arrival.set_result(None)
 
     async def _wait(self, seconds: float) -> bool:
         """Returns whether something has happened. What has arrived while the loop was blocked counts as in time."""
-        self._arrival = self._loop.create_future()
-        await asyncio.wait([self._arrival], timeout=seconds)
-        if not self._arrival.done():
-            await asyncio.wait([self._arrival], timeout=0.005)
-        return self._arrival.done()
+        wakes = self._wakes
+        for limit in seconds, 0.005:
+            self._arrival = self._loop.create_future()
+            timer = self._loop.call_later(limit, self._end_wait)
+            try:
+                await self._arrival
+            finally:
+                timer.cancel()
+            if self._wakes != wakes:
+                return True
+        return False
 
 
 @contextlib.contextmanager

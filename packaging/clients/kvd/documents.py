@@ -7,56 +7,72 @@ import contextlib
 import json
 import re
 from collections.abc import Mapping
+from datetime import datetime
 from typing import Any
 
-from .errors import _PORTS, KvdError
+from .columns import _COLUMNS, _decode_columns
+from .errors import _PORTS, _TRANSIENT, KvdError, _failure
 from .http import _Reply, _Request
-from .records import Record
+from .records import Record, Result
 
 # The documents in kvd's answer to a request. Those of all other requests are "kvd.write/1".
 _SCHEMAS = {"GET keys": "kvd.scan/1", "POST get": "kvd.read/1", "POST leases/": "kvd.lease/1",
             "POST locks/": "kvd.lease/1", "POST changes": "kvd.changes/1"}
 _DELETED = "kvd.deleted/1"
+_PAGE_HASH = re.compile(r'"([0-9a-f]{32})\b')
 _FOREIGN = f", but not an answer of kvd: check the URL, and any proxy on the way. {_PORTS}"
 
 
 def _answer(request: _Request, reply: _Reply) -> _Reply | KvdError:
-    """Returns kvd's success or kvd's failure. It raises "http_error" for any other response."""
+    """Returns kvd's success or kvd's failure. It raises ValueError for cut columns, and "http_error" for all else."""
+    if reply.status == 200:
+        media_type = reply.headers.get("content-type", "").partition(";")[0]
+        if request.path == "keys/" and request.method == "GET":
+            has_revision = reply.headers.get("etag", "").count('"') > 0 and reply.revision
+            if has_revision and media_type == "application/octet-stream" and "kvd-achieved" in reply.headers:
+                return reply
+            raise _foreign(reply)
+        if media_type == _COLUMNS == request.headers.get("Accept"):
+            return _with_columns(request, reply)
     with contextlib.suppress(ValueError, LookupError, TypeError):
         if reply.status == 200:
-            return reply._replace(documents=_documents(request, reply))
+            return _Reply(200, reply.headers, reply.body, _documents(request, reply))
         if reply.status == 304 and _page_hash(reply.headers["etag"]) == _page_hash(request.headers["If-None-Match"]):
             return reply
-        failure = json.loads(reply.body)
-        if reply.status >= 400 and failure["schema"] == "kvd.error/1":
-            if (request.method, request.path, reply.status, failure["error"]) == ("GET", "keys/", 404, "not_found"):
-                return reply
-            # The advice for other failures is about retries, which the client has made already.
-            advice = f": {failure['advice']}" if reply.status in (400, 401, 403, 413) and failure.get("advice") else ""
-            return KvdError(failure["error"], failure["message"] + advice, reply.status, failure["outcome"])
+        error = _failure(json.loads(reply.body), reply.status)
+        is_absent = (request.method, request.path, reply.status, error.code) == ("GET", "keys/", 404, "not_found")
+        return reply if is_absent else error
+    raise _foreign(reply)
+
+
+def _foreign(reply: _Reply) -> KvdError:
     # A proxy may replace any answer, so the status does not tell whether it has passed the request on.
-    raise KvdError("http_error", f"status {reply.status}{_FOREIGN}", reply.status, "unknown")
+    return KvdError("http_error", f"status {reply.status}{_FOREIGN}", reply.status, "unknown")
+
+
+def _with_columns(request: _Request, reply: _Reply) -> _Reply | KvdError:
+    """The failure of one key fails the request, unless its gets were gathered."""
+    if request.keys is None and not _PAGE_HASH.search(reply.headers.get("etag", "")):
+        raise _foreign(reply)
+    records = _decode_columns(reply.body, request.keys)
+    if request.keys is not None and not request.is_gathered and KvdError in map(type, records):
+        failures = [record for record in records if isinstance(record, KvdError)]
+        return min(failures, key=lambda failure: failure.status in _TRANSIENT)
+    return _Reply(200, reply.headers, reply.body, (), records)
 
 
 def _documents(request: _Request, reply: _Reply) -> list[Any]:
     """Raises an error unless the reply has all that kvd sends with a success of this request."""
     route = f"{request.method} {request.path}"
     media_type = reply.headers.get("content-type", "").partition(";")[0]
-    if route == "GET keys/":
-        documents = []
-        marks = ["kvd-achieved" in reply.headers, media_type == "application/octet-stream"]
-    else:
-        documents = [json.loads(line) for line in reply.body.splitlines()]
-        is_difference = _is_difference(reply)
-        schemas = [_SCHEMAS.get(route, "kvd.write/1"), *([_DELETED] if is_difference else [])]
-        marks = [document["schema"] in schemas for document in documents]
-        marks.append(not is_difference or "Kvd-Delta" in request.headers)
-        marks.append(bool(documents) or media_type == "application/x-ndjson")
-        if route == "GET keys":
-            marks.append(bool(_page_hash(reply.headers["etag"])))
-        else:
-            marks.append(len(documents) == request.lines)
-    if not all(marks) or (route in ("GET keys/", "PUT keys/", "POST locks/") and not reply.revision):
+    documents = [json.loads(line) for line in reply.body.splitlines()]
+    is_difference = _is_difference(reply)
+    schemas = [_SCHEMAS.get(route, "kvd.write/1"), *([_DELETED] if is_difference else [])]
+    marks = [document["schema"] in schemas for document in documents]
+    marks.append(not is_difference or "Kvd-Delta" in request.headers)
+    marks.append(bool(documents) or media_type == "application/x-ndjson")
+    marks.append(bool(_page_hash(reply.headers["etag"])) if route == "GET keys" else len(documents) == request.lines)
+    if not all(marks) or (route in ("PUT keys/", "POST locks/") and not reply.revision):
         raise ValueError("the reply is not kvd's")
     return documents
 
@@ -68,18 +84,38 @@ def _is_difference(reply: _Reply) -> bool:
 
 def _page_hash(etag: str) -> str:
     """Returns a listing's ETag without what a compressing proxy adds. Any other tag is an IndexError."""
-    return str(re.findall(r'"([0-9a-f]{32})\b', etag)[0])
+    return str(_PAGE_HASH.findall(etag)[0])
 
 
-def _record(key: bytes, value: bytes, revision: str, lease: str | None, achieved: str | None = None) -> Record:
-    record = Record(key.decode(errors="surrogateescape"), value, revision)
-    record.lease = lease
-    record.stale = achieved == "nearest"
+def _record(key: bytes, value: bytes, revision: str, lease: str | None = None, expires_at: str | None = None,
+            achieved: str | None = None) -> Record:
+    record = tuple.__new__(Record, (key.decode("utf-8", "surrogateescape"), value, revision))
+    if lease:
+        record.lease = lease
+    if expires_at:
+        # Python reads the Z only from 3.11 on.
+        record.expires_at = datetime.fromisoformat(expires_at.replace("Z", "+00:00"))
+    if achieved == "nearest":
+        record.stale = True
     return record
 
 
 def _record_of(line: Mapping[str, Any]) -> Record:
-    return _record(_bytes(line["key"]), _bytes(line["value"]), line["revision"], line.get("lease"), line["achieved"])
+    value = _bytes(line["value"]) if line["value"] else b""
+    return _record(_bytes(line["key"]), value, line["revision"], line.get("lease"), line.get("expires_at"),
+                   line["achieved"])
+
+
+def _records(reply: _Reply) -> list[Any]:
+    """Returns the records of a listing or a get. A node before 0.8.0 sends documents instead of columns."""
+    if reply.records is not None:
+        return reply.records
+    return [_record_of(line) if line.get("found", True) else None for line in reply.documents]
+
+
+def _result_of(line: Mapping[str, Any]) -> Result:
+    total, previous = line.get("sum"), line.get("previous")
+    return Result(line["revision"], None if total is None else int(total), _bytes(previous) if previous else None)
 
 
 def _bytes(field: Mapping[str, str]) -> bytes:

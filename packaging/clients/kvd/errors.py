@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import re
 from collections.abc import Iterator
+from typing import Any
 
 # After these statuses, another node or a later attempt may succeed. 0 stands for no response.
 _TRANSIENT = {0, 429, 502, 503, 504}
@@ -37,6 +38,15 @@ class _WrongServer(ValueError):
         super().__init__(message)
         self.code = code
         self.status = status
+
+
+def _failure(document: Any, status: int) -> KvdError:
+    """Raises LookupError or TypeError unless the document is one of kvd's errors."""
+    if document["schema"] != "kvd.error/1" or status < 400 or not isinstance(document["error"], str):
+        raise TypeError("the document is no error")
+    # The advice for other failures is about retries, which the client has made already.
+    advice = f": {document['advice']}" if status in (400, 401, 403, 413) and document.get("advice") else ""
+    return KvdError(document["error"], document["message"] + advice, status, document["outcome"])
 
 
 @contextlib.contextmanager

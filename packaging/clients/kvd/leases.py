@@ -19,6 +19,8 @@ from .documents import _record
 from .errors import _TRANSIENT, KvdError, _is_conflict, _is_refusal
 from .http import _Reply, _duration
 from .limits import _FIRST_POLL_SECONDS, _HURRIED_SECONDS, _POLL_SECONDS
+from .reads import _get_one
+from .records import _Duration
 from .runtimes import _run
 
 if TYPE_CHECKING:
@@ -36,8 +38,7 @@ _BlockingT = TypeVar("_BlockingT", bound="_BlockingHeld")
 class _Held:
     """Has a lease, which it renews in the background until its release."""
 
-    def __init__(self, client: AsyncClient, name: str, ttl: float) -> None:
-        self._client = client
+    def __init__(self, client: AsyncClient, name: str, ttl: _Duration) -> None:
         self._nodes = client._nodes
         self._name = _key(name)
         self._ttl = _seconds("ttl", ttl, least=2, most=30 * 86400)
@@ -207,7 +208,7 @@ class AsyncLock(AsyncLease):
                 reply = await self._nodes.request("POST", "locks/", query, body=holder, wait=poll, undo=self._give_back,
                                                   headers=waiter, timeout=timeout_after(poll), scope=self._closing)
                 self.fence = int(reply.documents[0]["fence"])
-                self.check = _record(self._name, holder, reply.revision, None).check
+                self.check = _record(self._name, holder, reply.revision).check
                 await self._begin(reply.documents[0]["lease"], deadline, timeout_after(0))
                 return self
             except KvdError as error:
@@ -225,7 +226,7 @@ class AsyncLock(AsyncLease):
 class AsyncRegistration(_Held):
     """A record that is kept. `problem` says why it may be missing, and is None after a check that has found it."""
 
-    def __init__(self, client: AsyncClient, key: str, value: str | bytes, ttl: float) -> None:
+    def __init__(self, client: AsyncClient, key: str, value: str | bytes, ttl: _Duration) -> None:
         super().__init__(client, key, ttl)
         self._problem: KvdError | None = None
         self._value = _value(value)
@@ -278,7 +279,7 @@ class AsyncRegistration(_Held):
                 raise
             self._lease = None
         self._lease = self._lease or await self._new_lease(timeout, scope)
-        record = await self._client._get(self._name, timeout, scope)
+        record = await _get_one(self._nodes, self._name, "quorum", timeout, scope)
         if record is None:
             await self._nodes.request("PUT", "keys/", {"key": self._name, "lease": self._lease}, body=self._value,
                                       headers={"If-None-Match": "*"}, timeout=timeout, scope=scope)

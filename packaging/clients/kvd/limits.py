@@ -15,6 +15,11 @@ _LOOK_SECONDS = 0.2
 _REPLY_BYTES = 1 << 28
 # A watch that no node lets wait asks so often.
 _PAUSE_SECONDS = 1.0
+_KEY_BYTES = 4096
+# The most gets that share a request.
+_GATHERED_KEYS = 250
+# A node gives up on a gathered get after this time, so that a partition without a primary delays the others no longer.
+_GATHERED_SECONDS = 1.0
 # The most records of a page.
 _PAGE_RECORDS = 10_000
 # The memory of the records that a scan reads at one moment.

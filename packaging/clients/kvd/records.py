@@ -1,8 +1,13 @@
-"""Records, and the operations of a batch."""
+"""Records, and the operations and results of a batch."""
 
 from __future__ import annotations
 
-from typing import Literal, NamedTuple, TypedDict, Union
+import json
+from datetime import datetime, timedelta
+from typing import Any, Literal, NamedTuple, TypedDict, Union
+
+# A number stands for seconds.
+_Duration = Union[float, timedelta]
 
 
 class _RecordFields(NamedTuple):
@@ -14,10 +19,12 @@ class _RecordFields(NamedTuple):
 class Record(_RecordFields):
     """Unpacks to key, value and revision. `lease` is the id of the lease with which the record ends, if any.
 
+    `expires_at` is a time in UTC, by the cluster's clock. It is None if the record has no time to live.
     `stale` is true if a read with `stale_ok` has reached no primary, so that the record may be out of date.
     """
 
     lease: str | None = None
+    expires_at: datetime | None = None
     stale: bool = False
 
     @property
@@ -26,6 +33,13 @@ class Record(_RecordFields):
             return self.value.decode()
         except UnicodeDecodeError as error:
             error.reason += f", in the value of {self.key!r}"
+            raise
+
+    def json(self) -> Any:
+        try:
+            return json.loads(self.text)
+        except json.JSONDecodeError as error:
+            error.args = (f"{error}, in the value of {self.key!r}",)
             raise
 
     @property
@@ -40,6 +54,21 @@ class Records(dict[str, Record]):
     stale: bool = False
 
 
+class Page(NamedTuple):
+    """`cursor` continues the listing, and is None at its end."""
+
+    records: list[Record]
+    cursor: str | None
+
+
+class Result(NamedTuple):
+    """What an operation of a batch has done. Only an add has a `sum`, and `previous` needs `print_old`."""
+
+    revision: str | None
+    sum: int | None
+    previous: bytes | None
+
+
 # Python 3.9 has no NotRequired, so the optional fields of an operation need a class of their own.
 class _CommonOptions(TypedDict, total=False):
     if_absent: Literal[True]
@@ -49,19 +78,20 @@ class _CommonOptions(TypedDict, total=False):
 
 
 class _PutOptions(_CommonOptions, total=False):
-    ttl: Union[float, str]
+    ttl: Union[_Duration, str]
     lease: str
+    keep_ttl: bool
 
 
 class _AddOptions(_CommonOptions, total=False):
     value: int
     min: int
     max: int
-    ttl: Union[float, str]
+    ttl: Union[_Duration, str]
 
 
 class Put(_PutOptions):
-    """Stores a value in a batch. It may have a `lease`, or a `ttl` in seconds or as a text such as "5m"."""
+    """Stores a value in a batch. It may have a `lease`, `keep_ttl`, or a `ttl`, also as a text such as "5m"."""
 
     op: Literal["put"]
     key: str
@@ -82,6 +112,21 @@ class Delete(_CommonOptions):
     key: str
 
 
+class Expire(_CommonOptions):
+    """Changes only a record's expiry. The batch fails if the key has no record."""
+
+    op: Literal["expire"]
+    key: str
+    ttl: Union[_Duration, str]
+
+
+class Persist(_CommonOptions):
+    """Removes a record's expiry. The batch fails if the key has no record."""
+
+    op: Literal["persist"]
+    key: str
+
+
 class Check(_CommonOptions):
     """Fails its batch unless its condition holds. It needs one of `if_absent`, `if_present` and `if_version`."""
 
@@ -91,4 +136,4 @@ class Check(_CommonOptions):
 
 # `batch` takes any mapping, and `check` is a dict, because type checkers keep dicts and TypedDicts apart. Narrower
 # types would break programs that build their operations as plain dicts.
-Operation = Union[Put, Add, Delete, Check]
+Operation = Union[Put, Add, Delete, Expire, Persist, Check]

@@ -13,7 +13,7 @@ import time
 import urllib.parse
 import uuid
 from collections.abc import Callable, Coroutine, Mapping, Sequence
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from .cancellation import _Scope
 from .connections import _Connection
@@ -25,6 +25,9 @@ from .limits import _CONNECTIONS, _FIRST_POLL_SECONDS, _HURRIED_SECONDS, _POLL_S
 from .names import _Resolver
 from .runtimes import _Tasks, _Threads
 from .tls import _OLD_NODE, _OTHER_KEY, _Login, _Trust
+
+if TYPE_CHECKING:
+    from .gathering import _Gatherer
 
 # The outcomes that the cluster stores under an idempotency key. They hold for all attempts.
 _VERDICTS = {"condition_failed", "not_a_number", "lease_gone"}
@@ -50,7 +53,7 @@ class _Ids:
     _reading = (0.0, -math.inf, -math.inf)
 
     def learn(self, reply: _Reply, sent: tuple[float, float]) -> None:
-        if re.fullmatch(r"[1-9][0-9]{0,14}", text := reply.headers.get("kvd-time", "")):
+        if (text := reply.headers.get("kvd-time")) and re.fullmatch(r"[1-9][0-9]{0,14}", text):
             self._reading = (int(text) / 1000, *sent)
 
     def new(self, timeout: float) -> str:
@@ -122,13 +125,16 @@ class _Pool:
         self.ordinary: set[_Scope] = set()
         self.idle: list[list[_Connection]] = [[] for _ in urls]
         self.resolver = _Resolver(urls, runtime)
+        # One for each consistency of reads.
+        self.gatherers: dict[str, _Gatherer] = {}
 
     def take_idle(self, node: int) -> _Connection | None:
-        with contextlib.suppress(IndexError):
+        try:
             while not (connection := self.idle[node].pop()).is_quiet():
                 connection.close()
             return connection
-        return None
+        except IndexError:
+            return None
 
     def close_idle(self, node: int | None = None) -> None:
         for connections in self.idle if node is None else [self.idle[node]]:
@@ -212,34 +218,38 @@ class _Nodes:
     async def request(self, method: str, path: str, query: Mapping[str, object], *,
                       headers: Mapping[str, str] | None = None, body: bytes = b"", wait: float | None = None,
                       timeout: float | None = None, scope: _Scope | None = None, lines: int = 1,
-                      undo: _Undo | None = None) -> _Reply:
-        """A request with a scope belongs to a watch or a lease, and must not queue behind others."""
+                      undo: _Undo | None = None, keys: Sequence[str] | None = None, is_queued: bool = False,
+                      is_gathered: bool = False) -> _Reply:
+        """A request with a scope belongs to a watch or a lease, and does not wait behind others unless `is_queued`."""
         timeout = self.timeout if timeout is None else timeout
-        request = _Request(method, path, query, {**self._headers, **(headers or {})}, body, lines, undo)
-        wait_until = None if wait is None else time.monotonic() + wait
-        deadline = time.monotonic() + (wait or 0) + timeout
-        if scope is not None:
-            return await self._repeat(request, wait_until, deadline, timeout, scope)
-        pool, scope = self.pool, _Scope()
-        pool.ordinary.add(scope)
+        headers = {**self._headers, **headers} if headers else self._headers
+        request = _Request(method, path, query, headers, body, lines, undo, keys, is_gathered)
+        pool, now = self.pool, time.monotonic()
+        wait_until = None if wait is None else now + wait
+        deadline = now + (wait or 0) + timeout
+        own = None
+        if scope is None:
+            scope = own = _Scope()
+            pool.ordinary.add(own)
         try:
-            if pool.slots is None:
-                return await self._repeat(request, wait_until, deadline, timeout, scope)
+            if pool.slots is None or not (own or is_queued):
+                return await self._repeat(pool, request, wait_until, deadline, timeout, scope)
             async with pool.slots:
                 if time.monotonic() < deadline:
-                    return await self._repeat(request, wait_until, deadline, timeout, scope)
+                    return await self._repeat(pool, request, wait_until, deadline, timeout, scope)
             outcome = "not_applied" if request.is_write else None
             raise KvdError("deadline_exceeded", "earlier requests took all connections", 0, outcome)
         finally:
-            pool.ordinary.discard(scope)
+            if own is not None:
+                pool.ordinary.discard(own)
 
-    async def _repeat(self, request: _Request, wait_until: float | None, deadline: float, timeout: float,
+    async def _repeat(self, pool: _Pool, request: _Request, wait_until: float | None, deadline: float, timeout: float,
                       scope: _Scope) -> _Reply:
         """Repeats a request on one node after the other, until it succeeds, fails for good, or its time is over."""
         if self._route.pid != os.getpid():
             self._route = _Route(len(self._urls))
         pause = 0.02
-        failures = _Failures(len(self._urls), self._setup_advice)
+        failures = None
         patience = 0.0
         while True:
             node, now = self._route.node, time.monotonic()
@@ -249,9 +259,10 @@ class _Nodes:
             try:
                 scope.check()
                 connect_limit = max(limit, min(patience, deadline - now))
-                connection = self.pool.take_idle(node) or await self._connect(node, connect_limit, scope)
-                return await self._attempt(node, connection, request, limit, wait, scope)
+                connection = pool.take_idle(node) or await self._connect(node, connect_limit, scope)
+                return await self._attempt(pool, node, connection, request, limit, wait, scope)
             except KvdError as failure:
+                failures = failures or _Failures(len(self._urls), self._setup_advice)
                 error = failures.add(node, failure)
                 if not _is_refusal(failure):
                     self._route.fail(node, failures.attempts)
@@ -264,7 +275,7 @@ class _Nodes:
             # An attempt with too little time would only hide this error. Under overload, a write may wait for 2 s.
             is_refused = error.code == "overloaded" and request.is_write and not failures.is_unknown
             needed = min(timeout / 2, 2.5) if is_refused else min(timeout / 10, 1)
-            if not may_pass or time.monotonic() + pause >= deadline - needed:
+            if not may_pass or request.is_gathered or time.monotonic() + pause >= deadline - needed:
                 is_verdict = error.code in _VERDICTS and "Idempotency-Key" in request.headers
                 outcome = "unknown" if failures.is_unknown and not is_verdict else "not_applied"
                 error.outcome = outcome if request.is_write else None
@@ -296,9 +307,9 @@ class _Nodes:
             advice = f". {_UNTRUSTED}" if isinstance(cause, ssl.SSLCertVerificationError) else ""
             raise KvdError("unreachable", f"{url.netloc}: {cause}{advice}") from cause
 
-    async def _attempt(self, node: int, connection: _Connection, request: _Request, limit: float, wait: float | None,
-                       scope: _Scope) -> _Reply:
-        url, pool = self._urls[node], self.pool
+    async def _attempt(self, pool: _Pool, node: int, connection: _Connection, request: _Request, limit: float,
+                       wait: float | None, scope: _Scope) -> _Reply:
+        url = self._urls[node]
         sent = time.monotonic(), time.time()
         reader = _ReplyReader(connection, limit * 1.25)
         is_handed_on = False
@@ -312,7 +323,10 @@ class _Nodes:
         try:
             with scope.aborting(connection.abort if request.undo is None else abort_soon):
                 await connection.send(request.encode(url, limit, wait), time.monotonic() + limit * 1.25)
-                with connection.keepalive(limit) if waits_long else contextlib.nullcontext():
+                if waits_long:
+                    with connection.keepalive(limit):
+                        reply, is_reusable = await reader.read(wait or 0)
+                else:
                     reply, is_reusable = await reader.read(wait or 0)
             answer = _answer(request, reply)
             self.ids.learn(reply, sent)

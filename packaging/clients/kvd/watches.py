@@ -8,7 +8,7 @@ from typing import Any
 
 from .arguments import _read
 from .changes import _SINGLE_PAGE, _Changes, _has_no_changes, _is_small, _without_route
-from .documents import _DELETED, _bytes, _is_difference, _page_hash, _record_of
+from .documents import _DELETED, _bytes, _is_difference, _page_hash, _record_of, _records
 from .errors import _TRANSIENT, KvdError
 from .http import _Reply
 from .limits import _PAGE_RECORDS, _PAUSE_SECONDS, _POLL_SECONDS
@@ -75,7 +75,7 @@ class _Watch:
     async def _copy_from(self, first: _Reply) -> Records | None:
         """`first` is the first page of a listing."""
         self._etag = None
-        records, page = Records((record.key, record) for record in map(_record_of, first.documents)), first
+        records, page = Records((record.key, record) for record in _records(first)), first
         records.stale = self._may_be_stale and (first.headers.get("kvd-achieved") != "local" or _has_stale(records))
         if "kvd-cursor" not in first.headers:
             self._etag = None if records.stale else first.headers["etag"]
@@ -91,7 +91,7 @@ class _Watch:
         self._changes = None
         while (cursor := page.headers.get("kvd-cursor")) is not None:
             page = await self._list(cursor)
-            records.update({record.key: record for record in map(_record_of, page.documents)})
+            records.update({record.key: record for record in _records(page)})
         return records
 
     async def _follow(self, changes: _Changes) -> Records | None:

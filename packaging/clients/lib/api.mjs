@@ -1,16 +1,19 @@
 // The class Client. kvd.d.mts describes each method.
 
 import {
-  amount, checkDefined, checkedLease, checkedRevision, encodeOperation, invalid, keyBytes, milliseconds, only,
-  prefixBytes, readOptions, ttlOf, valueBytes,
+  amount, checkDefined, checkedRevision, flag, jsonText, keyBytes, milliseconds, only, prefixBytes, putCondition,
+  putQuery, readOptions, ttlOf, valueBytes,
 } from "./arguments.mjs";
 import { RETURNED, abortable, onAbort } from "./cancellation.mjs";
-import { field, get, recordOf, revisionOf } from "./documents.mjs";
+import { resultOf } from "./documents.mjs";
 import { KvdError, unlessConditionFails } from "./errors.mjs";
+import { Gatherer } from "./gathering.mjs";
 import { Holder } from "./leases.mjs";
+import { checkedKey, getTogether } from "./reads.mjs";
 import { Nodes } from "./routing.mjs";
-import { scanRecords } from "./scans.mjs";
+import { readPage, scanRecords } from "./scans.mjs";
 import { Watch } from "./watches.mjs";
+import { applyBatch, put, replaceValue, setExpiry, write } from "./writes.mjs";
 
 /**
  * @typedef {import("../kvd.mjs").Client} DeclaredClient
@@ -19,8 +22,8 @@ import { Watch } from "./watches.mjs";
  * @typedef {import("../kvd.mjs").ReadOptions} ReadOptions
  * @typedef {import("../kvd.mjs").PutOptions} PutOptions
  * @typedef {import("../kvd.mjs").LeaseOptions} LeaseOptions
- * @typedef {import("./http.mjs").Query} Query
- * @typedef {import("./http.mjs").RequestOptions} RequestOptions
+ * @typedef {import("../kvd.mjs").ConditionalPutOptions} ConditionalPutOptions
+ * @typedef {import("../kvd.mjs").Operation} Operation
  */
 
 const KEYS_PER_GET = 1000;
@@ -28,6 +31,8 @@ const KEYS_PER_GET = 1000;
 /** @implements {DeclaredClient} */
 export class Client {
   #nodes;
+  /** @type {Record<string, Gatherer>} One for each consistency of reads. */
+  #gatherers = {};
 
   /** @param {string | string[]} [urls] @param {import("../kvd.mjs").ClientOptions} options */
   constructor(urls, options = {}) {
@@ -38,42 +43,71 @@ export class Client {
   /** @param {string} key @param {ReadOptions} options */
   async get(key, options = {}) {
     const { signal, read } = readOptions(options);
-    return get(this.#nodes.queued, keyBytes(key), { signal }, read);
+    return await (this.#gatherers[read] ??= new Gatherer(this.#nodes, read)).get(checkedKey(key), signal);
+  }
+
+  /** @param {string} key @param {ReadOptions} options */
+  async getJson(key, options = {}) {
+    return (await this.get(key, options))?.json() ?? null;
   }
 
   /** @param {readonly string[]} keys @param {ReadOptions} options */
   async getMany(keys, options = {}) {
     const { signal, read } = readOptions(options);
     if (!Array.isArray(keys)) throw new TypeError("keys must be an array");
-    const wanted = keys.map(key => ({ key: field(keyBytes(key)) }));
+    const wanted = keys.map(checkedKey);
     const records = [];
     for (let first = 0; first < wanted.length; first += KEYS_PER_GET) {
-      const part = wanted.slice(first, first + KEYS_PER_GET);
-      const body = valueBytes(JSON.stringify(part));
-      const reply = await this.#nodes.queued("POST", "get", { read }, { body, signal, lines: part.length });
-      records.push(...reply.documents.map(line => line.found ? recordOf(line) : null));
+      records.push(...await getTogether(this.#nodes, wanted.slice(first, first + KEYS_PER_GET), read, { signal }));
     }
-    return records;
+    return /** @type {(import("./records.mjs").KvdRecord | null)[]} */ (records);
   }
 
-  /** @param {string} key @param {Value} value @param {PutOptions} options */
+  /**
+   * The declared type of the result depends on the options.
+   * @param {string} key @param {Value} value @param {ConditionalPutOptions} options @returns {Promise<any>}
+   */
   async put(key, value, options = {}) {
-    return revisionOf(await this.#put(key, value, options));
+    const { signal } = only(options, "ttlMs", "lease", "keepTtl", "ifAbsent", "ifPresent", "signal");
+    const query = putQuery(key, options);
+    return put(this.#nodes, query, { body: valueBytes(value), headers: putCondition(options), signal });
+  }
+
+  /** @param {string} key @param {unknown} value @param {ConditionalPutOptions} options */
+  async putJson(key, value, options = {}) {
+    return this.put(key, jsonText(value), options);
   }
 
   /**
    * @param {string} key @param {string | null | undefined} revision @param {Value} value @param {PutOptions} options
    */
   async compareAndSet(key, revision, value, options = {}) {
+    const { keepTtl = true, ...rest } = only(options, "ttlMs", "lease", "keepTtl", "signal");
+    const query = putQuery(key, rest);
     /** @type {Record<string, string>} */
-    const condition = revision ? { "If-Match": `"${checkedRevision(revision)}"` } : { "If-None-Match": "*" };
-    return await unlessConditionFails(this.#put(key, value, options, condition)) !== null;
+    const headers = revision ? { "If-Match": `"${checkedRevision(revision)}"` } : { "If-None-Match": "*" };
+    const request = { body: valueBytes(value), headers, signal: rest.signal };
+    const keeps = flag("keepTtl", keepTtl) && query.ttl === null && query.lease === null;
+    if (keeps && revision) return replaceValue(this.#nodes, query.key, revision, request);
+    return await put(this.#nodes, query, request) !== null;
+  }
+
+  /** @param {string} key @param {import("../kvd.mjs").ExpireOptions} options */
+  async expire(key, options) {
+    if (options?.ttlMs === undefined) throw new TypeError("expire needs the time as an option, as in { ttlMs: 60000 }");
+    const { ttlMs, signal } = only(options, "ttlMs", "signal");
+    return setExpiry(this.#nodes, keyBytes(key), ttlOf(ttlMs), signal);
+  }
+
+  /** @param {string} key @param {Abortable} options */
+  async persist(key, options = {}) {
+    return setExpiry(this.#nodes, keyBytes(key), null, only(options, "signal").signal);
   }
 
   /** @param {string} key @param {Abortable} options @returns {Promise<boolean>} */
   async delete(key, options = {}) {
     const { signal } = only(options, "signal");
-    return (await this.#write("DELETE", "keys/", { key: keyBytes(key) }, { signal })).documents[0].existed;
+    return (await write(this.#nodes, "DELETE", "keys/", { key: keyBytes(key) }, { signal })).documents[0].existed;
   }
 
   /** @param {string} key @param {number | bigint} by @param {import("../kvd.mjs").AddOptions} options */
@@ -84,18 +118,23 @@ export class Client {
     checkDefined(options, "ttlMs", "signal");
     const bounds = { min: min === null ? null : amount("min", min), max: max === null ? null : amount("max", max) };
     const query = { key: keyBytes(key), by: amount("by", by), ttl: ttlOf(ttlMs), ...bounds };
-    const reply = await unlessConditionFails(this.#write("POST", "add/", query, { signal }));
-    if (reply === null) return null;
-    const [{ sum }] = reply.documents;
-    return Number.isSafeInteger(Number(sum)) ? Number(sum) : BigInt(sum);
+    const reply = await unlessConditionFails(write(this.#nodes, "POST", "add/", query, { signal }));
+    return reply && resultOf(reply.documents[0]).sum;
   }
 
-  /** @param {readonly import("../kvd.mjs").Operation[]} operations @param {Abortable} options */
+  /** @param {readonly Operation[]} operations @param {Abortable} options */
   async batch(operations, options = {}) {
-    const { signal } = only(options, "signal");
-    const encoded = [operations].flat().map(encodeOperation);
-    const request = { body: valueBytes(JSON.stringify(encoded)), signal, lines: encoded.length };
-    return await unlessConditionFails(this.#write("POST", "batch", {}, request)) !== null;
+    return await applyBatch(this.#nodes, operations, only(options, "signal").signal) !== null;
+  }
+
+  /** @param {readonly Operation[]} operations @param {Abortable} options */
+  async execute(operations, options = {}) {
+    return (await applyBatch(this.#nodes, operations, only(options, "signal").signal))?.map(resultOf) ?? null;
+  }
+
+  /** @param {string} prefix @param {import("../kvd.mjs").PageOptions} options */
+  page(prefix, options = {}) {
+    return readPage(this.#nodes, prefix, options);
   }
 
   /** @param {string} prefix @param {import("../kvd.mjs").ScanOptions} options */
@@ -157,20 +196,5 @@ export class Client {
         return;
       }
     }
-  }
-
-  /** @param {string} key @param {Value} value @param {PutOptions} options @param {Record<string, string>} [headers] */
-  #put(key, value, options, headers) {
-    const { ttlMs, lease, signal } = only(options, "ttlMs", "lease", "signal");
-    checkDefined(options, "ttlMs", "signal");
-    if (ttlMs !== undefined && lease !== undefined) throw invalid("a record has a ttlMs or a lease, not both");
-    const query = { key: keyBytes(key), ttl: ttlOf(ttlMs), lease: lease === undefined ? null : checkedLease(lease) };
-    return this.#write("PUT", "keys/", query, { body: valueBytes(value), headers, signal });
-  }
-
-  /** @param {string} method @param {string} path @param {Query} query @param {RequestOptions} options */
-  #write(method, path, query, options) {
-    const headers = { ...options.headers, "Idempotency-Key": this.#nodes.ids.next(this.#nodes.timeoutMs) };
-    return this.#nodes.queued(method, path, query, { ...options, headers });
   }
 }

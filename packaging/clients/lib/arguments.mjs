@@ -4,17 +4,16 @@ import { Buffer } from "node:buffer";
 import { field } from "./documents.mjs";
 import { KvdError } from "./errors.mjs";
 import { duration } from "./http.mjs";
-import { DAY_MS } from "./limits.mjs";
+import { DAY_MS, KEY_BYTES } from "./limits.mjs";
 
 /** @typedef {import("../kvd.mjs").ReadOptions} ReadOptions */
 
 /** The fields of each operation of a batch, besides those of all. */
 const FIELDS = new Map([
-  ["put", ["value", "ttl", "ttlMs", "lease"]], ["add", ["value", "min", "max", "ttl", "ttlMs"]],
-  ["delete", []], ["check", []],
+  ["put", ["value", "ttl", "ttlMs", "lease", "keep_ttl"]], ["add", ["value", "min", "max", "ttl", "ttlMs"]],
+  ["delete", []], ["expire", ["ttl", "ttlMs"]], ["persist", []], ["check", []],
 ]);
 const COMMON_FIELDS = ["op", "key", "if_absent", "if_present", "if_version", "print_old"];
-const KEY_BYTES = 4096;
 
 /**
  * Has the code with which a node would refuse the argument.
@@ -40,8 +39,32 @@ export function only(options, ...names) {
 /** @param {ReadOptions} options */
 export function readOptions(options) {
   const { signal, staleOk = false } = only(options, "staleOk", "signal");
-  if (typeof staleOk !== "boolean") throw new TypeError("staleOk must be true or false");
-  return { signal, read: staleOk ? "local" : "quorum" };
+  return { signal, read: flag("staleOk", staleOk) ? "local" : "quorum" };
+}
+
+/** @param {string} name @param {unknown} value */
+export function flag(name, value) {
+  if (typeof value !== "boolean") throw new TypeError(`${name} must be true or false`);
+  return value;
+}
+
+/** @param {string} key @param {import("../kvd.mjs").PutOptions} options */
+export function putQuery(key, options) {
+  const { ttlMs, lease, keepTtl = false } = options;
+  checkDefined(options, "ttlMs", "signal");
+  if (ttlMs !== undefined && lease !== undefined) throw invalid("a record has a ttlMs or a lease, not both");
+  if (flag("keepTtl", keepTtl) && (ttlMs !== undefined || lease !== undefined)) {
+    throw invalid("keepTtl goes with neither a ttlMs nor a lease");
+  }
+  const id = lease === undefined ? null : checkedLease(lease);
+  return { key: keyBytes(key), ttl: ttlOf(ttlMs), lease: id, keep_ttl: keepTtl ? "true" : null };
+}
+
+/** @param {import("../kvd.mjs").ConditionalPutOptions} options @returns {Record<string, string> | undefined} */
+export function putCondition({ ifAbsent = false, ifPresent = false }) {
+  const [needsAbsent, needsPresent] = [flag("ifAbsent", ifAbsent), flag("ifPresent", ifPresent)];
+  if (needsAbsent && needsPresent) throw invalid("ifAbsent and ifPresent exclude each other");
+  return needsAbsent ? { "If-None-Match": "*" } : needsPresent ? { "If-Match": "*" } : undefined;
 }
 
 /**
@@ -59,6 +82,7 @@ export function checkDefined(fields, ...optional) {
  * @param {unknown} prefix @returns {Uint8Array}
  */
 export function prefixBytes(prefix, name = "prefix") {
+  if (typeof prefix === "string" && prefix.isWellFormed()) return Buffer.from(prefix);
   if (prefix === undefined || ["object", "function"].includes(typeof prefix)) {
     throw new TypeError(`the argument '${name}' must be a string, not ${prefix ? "an object" : prefix}`);
   }
@@ -79,9 +103,29 @@ export function keyBytes(key) {
  * @param {unknown} value @returns {Uint8Array}
  */
 export function valueBytes(value) {
-  const isText = typeof value === "string" && !/\p{Surrogate}/u.test(value);
+  const isText = typeof value === "string" && value.isWellFormed();
   if (isText || value instanceof Uint8Array) return Buffer.from(value);
   throw new TypeError("a value must be a Uint8Array, or a string without lone surrogates");
+}
+
+/** @param {unknown} value */
+export function jsonText(value) {
+  const text = JSON.stringify(value);
+  if (text === undefined) throw new TypeError(`JSON has no value of the type ${typeof value}`);
+  return text;
+}
+
+/** @param {unknown} limit */
+export function checkedLimit(limit) {
+  if (typeof limit !== "number") throw new TypeError("the option limit must be a number");
+  if (Number.isSafeInteger(limit) && limit >= 1) return limit;
+  throw invalid(`'limit' must be an integer of at least 1, not ${limit}`);
+}
+
+/** @param {unknown} cursor */
+export function checkedCursor(cursor) {
+  if (cursor === null || (typeof cursor === "string" && /^[!-~]+$/.test(cursor))) return cursor;
+  throw invalid("'cursor' must be the field cursor of a page");
 }
 
 /** @param {string} name @param {unknown} number */
@@ -143,6 +187,9 @@ export function encodeOperation(operation) {
     throw invalid('an operation takes either a number as ttlMs, or a text such as "30s" as ttl');
   }
   if (ttlMs !== undefined) fields.ttl = ttlOf(ttlMs);
+  if (op === "expire" && fields.ttl === undefined) throw invalid("the operation expire needs ttlMs or ttl");
+  if (!flag("keep_ttl", "keep_ttl" in fields && fields.keep_ttl)) delete fields.keep_ttl;
+  else if (fields.ttl !== undefined || "lease" in fields) throw invalid("keep_ttl goes with neither a ttl nor a lease");
   if ("lease" in fields) checkedLease(fields.lease);
   if ("if_version" in fields) checkedRevision(fields.if_version);
   for (const [name, opposite] of [["if_absent", "if_present"], ["if_present", "if_absent"]]) {

@@ -3,13 +3,14 @@
 import { Buffer } from "node:buffer";
 import { valueBytes } from "./arguments.mjs";
 import { sleep } from "./cancellation.mjs";
-import { bytesOf, keyText } from "./documents.mjs";
+import { ACCEPT_COLUMNS } from "./columns.mjs";
+import { bytesOf, recordOf } from "./documents.mjs";
 import { TRANSIENT, KvdError, hasStatus } from "./errors.mjs";
 import { PAUSE_MS } from "./limits.mjs";
-import { KvdRecord } from "./records.mjs";
 
 /**
  * @typedef {import("../kvd.mjs").Encoded} Encoded
+ * @typedef {import("./records.mjs").KvdRecord} KvdRecord
  * @typedef {import("./routing.mjs").Nodes} Nodes
  * @typedef {{key: Encoded, value: Encoded | null, revision: string, expires_at: string | null, lease?: string}} Change
  */
@@ -21,7 +22,7 @@ const [SMALL_RECORDS, SMALL_BYTES] = [5000, 2 << 20];
 /** The memory of a record beside its key and value. */
 const RECORD_BYTES = 300;
 /** The first of several pages would be downloaded in vain. */
-export const SINGLE_PAGE = { "Kvd-Single-Page": "true" };
+export const SINGLE_PAGE = { ...ACCEPT_COLUMNS, "Kvd-Single-Page": "true" };
 export const PAGES = "the option paged reads pages, which may show half a batch";
 
 export class Changes {
@@ -78,7 +79,7 @@ export class Changes {
       if (change.value === null) {
         records.delete(order);
       } else {
-        const record = new KvdRecord(keyText(key), bytesOf(change.value), change.revision, change.lease);
+        const record = recordOf(change);
         records.set(order, { record, expiry });
         this.#bytes += sizeOf({ record });
         if (expiry < this.#firstExpiry) this.#firstExpiry = expiry;

@@ -12,7 +12,6 @@ import { Name } from "./names.mjs";
 
 /**
  * @typedef {import("../kvd.mjs").Value} Value
- * @typedef {import("node:net").LookupFunction} LookupFunction
  * @typedef {import("./tls.mjs").Connected} Connected
  * @typedef {import("./http.mjs").Response} Response
  * @typedef {import("./tls.mjs").Login} Login
@@ -36,6 +35,7 @@ class DiallingAgent extends http.Agent {
 /** One URL and its connections. It does without fetch, which cannot abort a TLS handshake. */
 export class Endpoint {
   #url;
+  #address;
   #isSecure;
   #agent;
   #login;
@@ -43,14 +43,16 @@ export class Endpoint {
   /** @param {string} url @param {Value | undefined} ca @param {Login | undefined} login */
   constructor(url, ca, login) {
     this.#login = login;
-    this.#url = url.replace(/\/$/, "");
+    this.#url = new URL(url);
+    const { protocol, hostname, port } = urlToHttpOptions(this.#url);
+    this.#address = { protocol, hostname, port, root: this.#url.pathname.replace(/\/$/, "") };
     this.#isSecure = url.startsWith("https");
     const pooling = { keepAlive: true, maxFreeSockets: CONNECTIONS, timeout: IDLE_MS };
     // Node takes any Uint8Array, but its types name only Buffer.
     const trust = { ca: /** @type {string | Buffer | undefined} */ (ca) };
     this.#agent = login ? new DiallingAgent(pooling)
       : this.#isSecure ? new https.Agent({ ...pooling, ...trust }) : new http.Agent(pooling);
-    this.name = new Name(new URL(url).hostname.replace(/^\[|]$/g, ""));
+    this.name = new Name(this.#url.hostname.replace(/^\[|]$/g, ""));
   }
 
   closeIdle() {
@@ -73,30 +75,33 @@ export class Endpoint {
       const socket = login.connect(to, connected);
       watchdog.watchDial(isDetached ? socket.unref() : socket);
     });
-    const options = { method, headers, agent: this.#agent, lookup: /** @type {LookupFunction} */ (lookup), dial };
+    const { protocol, hostname, port, root } = this.#address;
+    const options = {
+      protocol, hostname, port, path: root + target, method, headers, agent: this.#agent, lookup, dial,
+    };
     // Packages such as global-agent patch http.request to replace the agent, and a login has its TLS from the agent.
-    const request = login ? new http.ClientRequest({ ...urlToHttpOptions(new URL(this.#url + target)), ...options })
-      : (this.#isSecure ? https : http).request(this.#url + target, options);
+    const request = login ? new http.ClientRequest(options) : (this.#isSecure ? https : http).request(options);
     if (login) watchdog.sendIfChecked(request, login, body);
     else watchdog.send(request, this.#isSecure, body);
     // The kernel then ends a wait whose host is silent. Node fixes the number of probes at ten.
     if (waitMs > FIRST_POLL_MS) request.setSocketKeepAlive(true, 1000);
     if (isDetached) request.on("socket", socket => socket.unref());
     // On a narrow link, a large response takes long. Another attempt would only begin again.
-    request.on("response", message => message.on("data", () => watchdog.allow(limitMs)));
-    const response = responseTo(request).finally(() => watchdog.stop());
+    const response = responseTo(request, () => watchdog.allow(limitMs));
+    const stop = () => watchdog.stop();
+    response.then(stop, stop);
     let forget = () => {};
     try {
-      return await new Promise((resolve, reject) => {
+      return await (!signal ? response : new Promise((resolve, reject) => {
         response.then(resolve, reject);
         forget = onAbort(signal, () => reject(new Error("aborted")));
-      });
+      }));
     } catch (error) {
       const waitsLong = waitMs > FIRST_POLL_MS;
       if (signal?.aborted && watchdog.isOpen && onLate) await abandon(request, waitsLong, response.then(onLate));
       else watchdog.abort("aborted");
       const { code = "", message } = /** @type {{code?: string, message: string}} */ (error);
-      const text = `${new URL(this.#url).host}: ${message.trim() || code}`;
+      const text = `${this.#url.host}: ${message.trim() || code}`;
       if (watchdog.isOpen) throw new KvdError("connection_lost", text, 0, "unknown");
       throw new KvdError("unreachable", /CERT|UNABLE_TO_VERIFY/.test(code) ? `${text}. ${UNTRUSTED}` : text);
     } finally {
@@ -130,7 +135,7 @@ class Watchdog {
     request.on("socket", socket => {
       if (request.reusedSocket) this.#onOpen();
       else this.#watchConnect(socket.once(isSecure ? "secureConnect" : "connect", () => this.#onOpen()));
-    }).end(body);
+    }).end(body.length > 0 ? body : undefined);
   }
 
   /**
@@ -143,7 +148,7 @@ class Watchdog {
     request.on("socket", socket => {
       if (!login.hasChecked(socket)) return this.abort(BYPASSED);
       this.#onOpen();
-      return request.end(body);
+      return request.end(body.length > 0 ? body : undefined);
     });
   }
 

@@ -24,6 +24,18 @@ export class KvdError extends Error {
 }
 
 /**
+ * Returns null unless the document is one of kvd's errors.
+ * @param {any} document @param {number} status
+ */
+export function failureOf(document, status) {
+  if (document?.schema !== "kvd.error/1" || status < 400 || !("outcome" in document)) return null;
+  if (typeof document.error !== "string" || typeof document.message !== "string") return null;
+  // The advice for other failures is about retries, which the client has made already.
+  const advice = [400, 401, 403, 413].includes(status) && document.advice ? `: ${document.advice}` : "";
+  return new KvdError(document.error, document.message + advice, status, document.outcome);
+}
+
+/**
  * Whether the request has failed for good. A proxy's page says nothing about that.
  * @param {unknown} error
  */
@@ -41,12 +53,17 @@ export function hasStatus(error, statuses) {
   return error instanceof KvdError && statuses.includes(error.status);
 }
 
+/** @param {unknown} error @param {...string} codes @returns {error is KvdError} */
+export function hasCode(error, ...codes) {
+  return error instanceof KvdError && codes.includes(error.code);
+}
+
 /** @param {Promise<Reply>} write */
 export async function unlessConditionFails(write) {
   try {
     return await write;
   } catch (error) {
-    if (error instanceof KvdError && error.code === "condition_failed") return null;
+    if (hasCode(error, "condition_failed")) return null;
     throw error;
   }
 }

@@ -6,7 +6,8 @@ import * as http from "node:http";
 /**
  * @typedef {Record<string, string | number | Uint8Array | null>} Query
  * @typedef {{status: number, headers: Record<string, string | undefined>, body: Uint8Array}} Response
- * @typedef {Response & {documents: any[]}} Reply A response that is known to be kvd's.
+ * @typedef {import("./columns.mjs").Entry} Entry
+ * @typedef {Response & {documents: any[], entries?: Entry[]}} Reply A response that is known to be kvd's.
  * @typedef {{timeoutMs?: number, signal?: AbortSignal}} Timing
  * @typedef {Timing & RequestFields} RequestOptions
  */
@@ -18,11 +19,21 @@ import * as http from "node:http";
  * @property {number} [waitMs]
  * @property {number} [lines] So many documents has the answer to anything but a GET. The default is 1.
  * @property {(late: Reply) => Promise<unknown>} [undo] Gets a success that arrives after the signal was aborted.
+ * @property {number} [deadline] A time of `performance.now`, if the timeout has begun earlier.
+ * @property {readonly string[]} [keys] The keys of a get, which its columns leave out.
+ * @property {boolean} [isGathered] It then has one short attempt, and each key has its own failure.
  * @property {boolean} [isDetached] Whether the process may end meanwhile.
  */
 
-/** @param {http.ClientRequest} request @returns {Promise<Response>} */
-export function responseTo(request) {
+/** How a query has each byte. */
+const ESCAPED = Array.from({ length: 256 }, (_, byte) =>
+  /[\w./-]/.test(String.fromCharCode(byte)) ? String.fromCharCode(byte) : `%${byte.toString(16).padStart(2, "0")}`);
+
+/**
+ * @param {http.ClientRequest} request @param {() => void} onPart Is called while more of the body is to come.
+ * @returns {Promise<Response>}
+ */
+export function responseTo(request, onPart) {
   return new Promise((resolve, reject) => {
     request.on("error", reject).on("upgrade", (response, socket) => {
       socket.destroy();
@@ -30,7 +41,10 @@ export function responseTo(request) {
     }).on("response", response => {
       /** @type {Uint8Array[]} */
       const parts = [];
-      response.on("error", reject).on("data", part => parts.push(part));
+      response.on("error", reject).on("data", part => {
+        parts.push(part);
+        if (!response.complete) onPart();
+      });
       response.on("end", () => resolve(responseOf(response, parts)));
     });
   });
@@ -40,7 +54,8 @@ export function responseTo(request) {
 function responseOf(message, parts) {
   // Only Set-Cookie is an array, and the client does not read it.
   const headers = /** @type {Response["headers"]} */ (message.headers);
-  return { status: message.statusCode ?? 0, headers, body: new Uint8Array(Buffer.concat(parts)) };
+  const body = new Uint8Array(parts.length === 1 ? parts[0] : Buffer.concat(parts));
+  return { status: message.statusCode ?? 0, headers, body };
 }
 
 /** @param {string} method @param {string} path */
@@ -48,14 +63,21 @@ export function isWrite(method, path) {
   return method !== "GET" && !["get", "changes"].includes(path);
 }
 
-/** @param {Query} query */
+/**
+ * Each parameter ends with an ampersand.
+ * @param {Query} query
+ */
 export function encode(query) {
-  /** @param {number} byte */
-  const escape = byte => /[\w./-]/.test(String.fromCharCode(byte))
-    ? String.fromCharCode(byte) : `%${byte.toString(16).padStart(2, "0")}`;
-  return Object.entries(query).filter(([, value]) => value !== null).map(([name, value]) =>
-    `${name}=${Array.from(value instanceof Uint8Array ? value : Buffer.from(String(value)), escape).join("")}`,
-  ).join("&");
+  let text = "";
+  for (const name in query) {
+    const value = query[name];
+    if (value === null) continue;
+    text += `${name}=`;
+    if (typeof value !== "object") text += encodeURIComponent(value);
+    else for (const byte of value) text += ESCAPED[byte];
+    text += "&";
+  }
+  return text;
 }
 
 /** @param {number} ms */

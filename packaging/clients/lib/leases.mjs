@@ -5,11 +5,12 @@ import { hostname } from "node:os";
 import { keyBytes, milliseconds, only, valueBytes } from "./arguments.mjs";
 import { sleep } from "./cancellation.mjs";
 import { Deadline, abortOnExpiry } from "./deadlines.mjs";
-import { get, keyText, revisionOf } from "./documents.mjs";
+import { revisionOf } from "./documents.mjs";
 import { TRANSIENT, KvdError, hasStatus, isConflict, isRefusal } from "./errors.mjs";
 import { duration } from "./http.mjs";
 import { DAY_MS, FIRST_POLL_MS, HURRIED_MS, LOOK_MS, POLL_MS } from "./limits.mjs";
-import { KvdRecord } from "./records.mjs";
+import { get } from "./reads.mjs";
+import { KvdRecord, keyText } from "./records.mjs";
 
 /**
  * @typedef {import("../kvd.mjs").LeaseOptions} LeaseOptions

@@ -15,6 +15,11 @@ export const LOOK_MS = 200;
 export const DAY_MS = 86_400_000;
 /** A watch that no node lets wait asks so often. */
 export const PAUSE_MS = 1000;
+export const KEY_BYTES = 4096;
+/** The most gets that share a request. */
+export const GATHERED_KEYS = 250;
+/** A node gives up on a gathered get so soon, so that a partition without a primary delays the others no longer. */
+export const GATHERED_MS = 1000;
 /** The most records of a page. */
 export const PAGE_RECORDS = 10_000;
 /** The memory of the records that a scan reads at one moment. */

@@ -9,7 +9,7 @@ import { SOURCES, checkUrls, findCluster, parseCluster } from "./discovery.mjs";
 import { answerOf } from "./documents.mjs";
 import { PORTS, TRANSIENT, KvdError, hasStatus, isRefusal } from "./errors.mjs";
 import { duration, encode, isWrite } from "./http.mjs";
-import { CONNECTIONS, HEAD_START_MS, POLL_MS } from "./limits.mjs";
+import { CONNECTIONS, GATHERED_MS, HEAD_START_MS, POLL_MS } from "./limits.mjs";
 import { OLD_NODE, OTHER_KEY } from "./tls.mjs";
 
 /**
@@ -29,6 +29,7 @@ const HANDSHAKE_MS = 5000;
 /** An idempotency id outlasts its request by this margin. A reading of the cluster's time is used for as long. */
 const ID_MARGIN_MS = 60_000;
 const UUID_MS = 3_600_000;
+const NO_BODY = new Uint8Array();
 const DATA_PORT = "A connection string needs the data port of a secured cluster, usually 7400";
 /** The servers that must not get the token. If all are such, a request fails with this code and status. */
 const WRONG_SERVERS = [
@@ -150,7 +151,7 @@ export class Nodes {
    * @param {string} method @param {string} path @param {Query} query @param {RequestOptions} options
    */
   queued = async (method, path, query, options) => {
-    const deadline = performance.now() + this.timeoutMs;
+    const { deadline = performance.now() + this.timeoutMs } = options;
     if (this.#running < CONNECTIONS) this.#running++;
     else await this.#turn(options.signal);
     try {
@@ -158,8 +159,7 @@ export class Nodes {
       const outcome = isWrite(method, path) ? "not_applied" : null;
       throw new KvdError("deadline_exceeded", "earlier requests took all connections", 0, outcome);
     } finally {
-      const [next] = this.#waiting;
-      if (next) next();
+      if (this.#waiting.size > 0) this.#waiting.values().next().value?.();
       else this.#running--;
     }
   };
@@ -170,15 +170,15 @@ export class Nodes {
    * @param {number} [deadline]
    */
   request = async (method, path, query, options, deadline) => {
-    const { body = new Uint8Array(), waitMs, timeoutMs = this.timeoutMs, signal } = options;
+    const { body = NO_BODY, waitMs, timeoutMs = this.timeoutMs, signal } = options;
     const waitUntil = performance.now() + (waitMs ?? 0);
     const headers = { ...this.#headers, ...options.headers, "Content-Length": body.length };
     deadline ??= waitUntil + timeoutMs;
-    const { undo, isDetached } = options;
+    const { undo, isDetached, isGathered } = options;
     /** @param {Response} response */
     const check = response => answerOf(`${method} ${path}`, options, response);
     const onLate = undo && (/** @param {Response} response */ response => undo(check(response)));
-    const failures = new Failures(this.#endpoints.length, this.#setupAdvice);
+    let failures;
     const isRenewal = method === "PUT" && ["leases/", "locks/"].includes(path);
     let patienceMs = 0;
     let isOverloaded = false;
@@ -187,8 +187,9 @@ export class Nodes {
       const waitLeftMs = Math.max(0, waitUntil - now);
       // The node answers by its own timeout. The margin of a quarter lets that answer arrive.
       const limitMs = Math.max(1, Math.min(timeoutMs / 3, 60_000, (deadline - now - waitLeftMs) / 1.25));
-      const timing = { timeout: duration(limitMs), wait: waitMs === undefined ? null : duration(waitLeftMs) };
-      const target = `/v1/${path}?${encode({ ...query, ...timing })}`;
+      const timeout = duration(isGathered ? Math.min(limitMs, GATHERED_MS) : limitMs);
+      const wait = waitMs === undefined ? "" : `&wait=${duration(waitLeftMs)}`;
+      const target = `/v1/${path}?${encode(query)}timeout=${timeout}${wait}`;
       const endpoint = this.#endpoints[node];
       try {
         if (endpoint.name.addresses.length === 0) await this.#firstLookup(endpoint.name, limitMs, options);
@@ -198,12 +199,13 @@ export class Nodes {
         const response = await endpoint.attempt(method, target, headers, body, limits);
         this.ids.learn(response, sent);
         const reply = check(response);
-        this.#failedAt.clear();
+        if (this.#failedAt.size > 0) this.#failedAt.clear();
         this.#setupAdvice = "";
         return reply;
       } catch (failure) {
         signal?.throwIfAborted();
         if (!(failure instanceof KvdError)) throw failure;
+        failures ??= new Failures(this.#endpoints.length, this.#setupAdvice);
         const error = failures.add(node, failure);
         // A firewall may have dropped the others too. After a proxy's page, kvd's answer may still follow.
         if (["connection_lost", "http_error"].includes(failure.code)) endpoint.closeIdle();
@@ -217,7 +219,7 @@ export class Nodes {
         isOverloaded = error.code === "overloaded";
         const isRefused = isOverloaded && isWrite(method, path) && !failures.isUnknown;
         const neededMs = isRefused ? Math.min(timeoutMs / 2, 2500) : Math.min(timeoutMs / 10, 1000);
-        if (!mayPass || performance.now() + pauseMs >= deadline - neededMs) {
+        if (!mayPass || isGathered || performance.now() + pauseMs >= deadline - neededMs) {
           const isVerdict = VERDICTS.includes(error.code) && "Idempotency-Key" in headers;
           const outcome = failures.isUnknown && !isVerdict ? "unknown" : "not_applied";
           error.outcome = isWrite(method, path) ? outcome : null;

@@ -3,10 +3,10 @@
 import { prefixBytes } from "./arguments.mjs";
 import { sleep } from "./cancellation.mjs";
 import { SINGLE_PAGE, Changes, hasNoChanges, isSmall, withoutRoute } from "./changes.mjs";
-import { DELETED, bytesOf, isDifference, keyText, pageHash, recordOf } from "./documents.mjs";
+import { DELETED, bytesOf, isDifference, pageHash, recordOf, recordsOf } from "./documents.mjs";
 import { TRANSIENT, hasStatus } from "./errors.mjs";
 import { PAGE_RECORDS, PAUSE_MS, POLL_MS } from "./limits.mjs";
-import { KvdRecord } from "./records.mjs";
+import { KvdRecord, keyText } from "./records.mjs";
 import { waitingWatches } from "./routing.mjs";
 
 /**
@@ -47,8 +47,8 @@ export class Watch {
       }
     }
     const copy = new Map();
-    for (const { key, value, revision, lease, stale } of this.#records?.values() ?? []) {
-      copy.set(key, new KvdRecord(key, value.slice(), revision, lease, stale));
+    for (const { key, value, revision, lease, stale, expiresAt } of this.#records?.values() ?? []) {
+      copy.set(key, new KvdRecord(key, value.slice(), revision, lease, stale, expiresAt && new Date(expiresAt)));
     }
     // The property is not enumerable, so that the result still equals a plain Map.
     return /** @type {import("../kvd.mjs").Records} */ (Object.defineProperty(copy, "stale", { value: this.#isStale }));
@@ -92,7 +92,7 @@ export class Watch {
   /** @param {Reply} first The first page of a listing. */
   async #copyFrom(first) {
     const mayBeStale = this.#query.read === "local";
-    let all = first.documents.map(recordOf);
+    let all = recordsOf(first);
     let isStale = mayBeStale && (first.headers["kvd-achieved"] !== "local" || all.some(record => record.stale));
     this.#etag = isStale || first.headers["kvd-cursor"] ? undefined : first.headers.etag;
     if (first.headers["kvd-cursor"] && !isStale) {
@@ -107,7 +107,7 @@ export class Watch {
     // Only a caller that accepts stale records gets several pages here, in an outage.
     for (let page = first; page.headers["kvd-cursor"];) {
       page = await this.#list(page.headers["kvd-cursor"]);
-      all = all.concat(page.documents.map(recordOf));
+      all = all.concat(recordsOf(page));
     }
     return this.#replace(all, isStale || all.some(record => record.stale));
   }
