@@ -42,7 +42,7 @@ class _Scan:
         if self._has_ended:
             return None
         limit = _PAGE_RECORDS if self._is_whole else self._left and min(self._left, _PAGE_RECORDS)
-        query = {**self._query, "read": _read(self._stale_ok), "cursor": self._cursor, "limit": limit}
+        query = dict(self._query, read=_read(self._stale_ok), cursor=self._cursor, limit=limit)
         is_first = self._is_whole and self._cursor is None
         reply = await self._nodes.request("GET", "keys", query, headers=_SINGLE_PAGE if is_first else _ACCEPT_COLUMNS)
         self._cursor = reply.headers.get("kvd-cursor")
