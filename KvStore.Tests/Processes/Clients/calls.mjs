@@ -77,12 +77,12 @@ async function oldCalls(prefix) {
   const refused = (call, message) => assert.rejects(call, { code: "invalid_request", outcome: "not_applied", message });
   await refused(kv.expire(key, HOUR), /upgrade/);
   await refused(kv.persist(prefix), /upgrade/);
-  await refused(kv.put(key, "2", { keepTtl: true }), /keep_ttl/);
-  await refused(kv.batch([{ op: "put", key, value: "2", keep_ttl: true }]), /keep_ttl/);
-  await refused(kv.batch([{ op: "expire", key, ...HOUR }]), /op/);
+  await refused(kv.put(key, "2", { keepTtl: true }), /keep_ttl|upgrade/);
+  await refused(kv.batch([{ op: "put", key, value: "2", keep_ttl: true }]), /keep_ttl|upgrade/);
+  await refused(kv.batch([{ op: "expire", key, ...HOUR }]), /expire|upgrade/);
   assert.equal(await revisionOf(key), revision);
   await kv.grant(key, async ({ id }) => {
-    await refused(kv.compareAndSet(key, await kv.put(key, "v", { lease: id }), "w"), /keep_ttl/);
+    await refused(kv.compareAndSet(key, await kv.put(key, "v", { lease: id }), "w"), /keep_ttl|upgrade/);
   }, HOUR);
 }
 

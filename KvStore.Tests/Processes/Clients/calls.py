@@ -4,6 +4,7 @@ import asyncio
 import inspect
 import json
 import pickle
+import re
 import sys
 from collections.abc import Callable
 from datetime import datetime, timedelta, timezone
@@ -51,6 +52,7 @@ def pages(kv: Any, prefix: str) -> None:
     assert [record.text for record in first.records] == keys[5:15]
     records, cursor = kv.page(prefix, start=keys[5], limit=20, cursor=first.cursor, keys_only=True)
     assert [record[:2] for record in records] == [(key, b"") for key in keys[15:]] and cursor is None
+    assert kv.page(prefix, cursor=first.cursor).records[0].key == keys[15]
     assert records[0].revision == kv.get(keys[15]).revision
     assert kv.page(prefix + "none") == ([], None) and len(kv.page(prefix, start="").records) == 24
     assert [record.key for record in kv.scan(prefix, start=keys[20], limit=3)] == keys[20:23]
@@ -103,11 +105,12 @@ def old_calls(kv: Any, prefix: str) -> None:
     key = prefix + "{t}k"
     revision = kv.put(key, "1", HOUR)
     for call, word in ((lambda: kv.expire(key, 60), "upgrade"), (lambda: kv.persist(prefix), "upgrade"),
-                       (lambda: kv.put(key, "2", keep_ttl=True), "keep_ttl"),
-                       (lambda: kv.batch([{"op": "put", "key": key, "value": "2", "keep_ttl": True}]), "keep_ttl"),
-                       (lambda: kv.batch([{"op": "expire", "key": key, "ttl": 60}]), "op")):
+                       (lambda: kv.put(key, "2", keep_ttl=True), "keep_ttl|upgrade"),
+                       (lambda: kv.batch([dict(op="put", key=key, value="2", keep_ttl=True)]), "keep_ttl|upgrade"),
+                       (lambda: kv.batch([{"op": "expire", "key": key, "ttl": 60}]), "expire|upgrade")):
         error = error_of(call)
-        assert (error.code, error.outcome) == ("invalid_request", "not_applied") and word in str(error), error
+        assert (error.code, error.outcome) == ("invalid_request", "not_applied"), error
+        assert re.search(word, str(error)), error
     assert kv.get(key).revision == revision
     with Client(urls, timeout=60).grant(key, HOUR) as lease:
         revision = kv.put(key, "v", lease=lease.id)

@@ -7,14 +7,18 @@ import { sessions } from "./sessions.mjs";
 
 const gate = new EventEmitter();
 const app = express();
-app.get("/limited", rateLimit(3, 3_600_000), (_, response) => response.send("admitted"));
+app.get("/limited", rateLimit("limited", 3, 3_600_000), (_, response) => response.send("admitted"));
 app.get("/resume", (_, response) => response.send(String(gate.emit("resume"))));
 app.use(sessions("a secret", 3_600_000));
-app.get("/login", (request, response, next) => request.session.regenerate(error => {
-  if (error) return next(error);
-  request.session.cart = "empty";
-  response.send("welcome");
-}));
+app.get("/login", (request, response, next) => {
+  // Passport also copies the old session into the new one.
+  const old = { ...request.session };
+  request.session.regenerate(error => {
+    if (error) return next(error);
+    Object.assign(request.session, { cart: "empty" }, old);
+    response.send("welcome");
+  });
+});
 app.get("/logout", (request, response, next) => request.session.destroy(error => error ? next(error) : response.end()));
 app.get("/cart", async (request, response) => {
   if (request.query.pause) {

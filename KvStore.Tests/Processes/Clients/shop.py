@@ -25,7 +25,7 @@ def resume(request):
 
 def login(request):
     request.session.cycle_key()
-    request.session["cart"] = "empty"
+    request.session.setdefault("cart", "empty")
     return HttpResponse("welcome")
 
 

@@ -75,6 +75,8 @@ def check_expiry() -> None:
     assert has_an_hour(key) and text_of("/cart", cookie) == "empty" and text_of("/cart", "") == "nobody"
     assert overtake("", cookie, lambda: (text_of("/cart?item=newer", cookie), kv.expire(key, 600))) == 200
     assert has_an_hour(key) and text_of("/cart", cookie) == "newer"
+    renewed = visit("/login", cookie)[2]["Set-Cookie"].split(";")[0]
+    assert text_of("/cart", renewed) == "newer" and text_of("/cart", cookie) == "nobody"
 
 
 def check_logout(query: str) -> None:
