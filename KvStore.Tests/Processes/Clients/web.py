@@ -30,7 +30,9 @@ def start_shop(folder: pathlib.Path) -> "subprocess.Popen[str]":
     for name in "express", "express-session":
         (folder / "node_modules" / name).symlink_to(tools / "express/node_modules" / name)
     program, file = ("node", "shop.mjs") if framework == "express" else (tools / "django-admin/bin/python", "shop.py")
-    return subprocess.Popen([program, shutil.copy(here / file, folder)], stdout=subprocess.PIPE, text=True)
+    # Node would make a shared input non-blocking.
+    return subprocess.Popen([program, shutil.copy(here / file, folder)], stdin=subprocess.DEVNULL,
+                            stdout=subprocess.PIPE, text=True)
 
 
 def visit(target: str, cookie: str = "") -> tuple[int, str, http.client.HTTPMessage]:
