@@ -131,9 +131,23 @@ def check_order_of_a_put() -> None:
 def check_large_groups() -> None:
     keys = [str(number) for number in range(502)]
     result_of("begin_gets", keys)
-    for request in [expect("POST /v1/get") for _ in range(3)]:
+    for _ in range(3):
+        request = expect("POST /v1/get")
         give_rows(request, *(each["key"] for each in json.loads(request.body)))
     assert results_of(*keys) == keys
+
+
+def check_failure_in_a_burst() -> None:
+    """The later groups of Node wait for their turn. Their gets can be cancelled, and go alone after a failure."""
+    keys = [str(number) for number in range(252)]
+    result_of("begin_gets", keys)
+    request = together(*keys[:250])
+    result_of("cancel_get", "250")
+    assert results_of("250") == ["cancelled"]
+    give_rows(request, failed(503, "no_quorum"), *keys[1:250])
+    for key, repeat in alone("0", "251").items():
+        give_value(repeat, key)
+    assert results_of("0", "1", "251") == ["0", "1", "251"]
 
 
 def check_close() -> None:
@@ -150,5 +164,7 @@ if sys.argv[1] != "Blocking":
     for check in check_errors, check_whole_failures, check_cancellations, check_order_of_a_put, check_large_groups:
         with beside_a_slow_get():
             check()
+if sys.argv[1] == "Node":
+    check_failure_in_a_burst()
 if sys.argv[1] == "Asyncio":
     check_close()

@@ -47,9 +47,10 @@ export class Gatherer {
     const gets = this.#open.filter(({ signal, reject }) => !signal?.aborted || reject(signal.reason));
     const deadline = performance.now() + this.#nodes.timeoutMs;
     this.#open = [];
-    for (let first = 0; first < gets.length; first += GATHERED_KEYS) {
-      if (first === gets.length - 1) this.#alone(gets[first], deadline);
-      else this.#together(gets.slice(first, first + GATHERED_KEYS), deadline);
+    if (gets.length === 1) return void this.#alone(gets[0], deadline);
+    // The groups of a burst take turns, so it is answered in order, and leaves the other connections free.
+    for (let first = 0, turn = Promise.resolve(true); first < gets.length; first += GATHERED_KEYS) {
+      turn = this.#together(gets.slice(first, first + GATHERED_KEYS), deadline, turn);
     }
   };
 
@@ -65,8 +66,11 @@ export class Gatherer {
     }
   }
 
-  /** @param {Get[]} gets @param {number} deadline */
-  async #together(gets, deadline) {
+  /**
+   * Resolves to whether the next group should be tried. After a failure, each group might take its whole time limit.
+   * @param {Get[]} gets @param {number} deadline @param {Promise<boolean>} turn The result of the group before.
+   */
+  async #together(gets, deadline, turn) {
     // A request that nobody waits for must not keep the process alive.
     const unwanted = gets.every(({ signal }) => signal) ? new AbortController() : undefined;
     let callers = gets.length;
@@ -74,15 +78,21 @@ export class Gatherer {
       reject(signal.reason);
       if (--callers === 0) unwanted?.abort();
     }));
-    const options = { signal: unwanted?.signal, deadline, isGathered: true };
+    const [keys, options] = [gets.map(({ key }) => key), { signal: unwanted?.signal, deadline, isGathered: true }];
     this.#running++;
-    const entries = await getTogether(this.#nodes, gets.map(({ key }) => key), this.#read, options).catch(() => []);
+    let isWell = await turn;
+    const entries = isWell ? await getTogether(this.#nodes, keys, this.#read, options).catch(() => []) : [];
     this.#running--;
     gets.forEach((call, at) => {
       listening[at]?.();
       const entry = entries[at];
-      if (entry !== undefined && !(entry instanceof KvdError)) call.resolve(entry);
-      else if (!call.signal?.aborted) this.#alone(call, deadline);
+      if (entry !== undefined && !(entry instanceof KvdError)) {
+        call.resolve(entry);
+      } else if (!call.signal?.aborted) {
+        isWell = false;
+        this.#alone(call, deadline);
+      }
     });
+    return isWell;
   }
 }
