@@ -56,11 +56,11 @@ internal sealed class ClientPackageTests
             ln -s '{{ClientFiles.NodeTypes}}' node_modules/@types
             '{{ClientFiles.Tsc}}' --strict --module nodenext --target es2022 --types node service.mts mistyped.mts
             git init --quiet repository; mkdir repository/packaging; cp -r '{{SourceFiles.Root}}/packaging/clients' repository/packaging
-            cp '{{SourceFiles.Root}}/package.json' repository
             git -C repository add .; git -C repository -c user.name=test -c user.email=test@example.com commit --quiet -m clients
             {{Pip}} --target git "git+file://$PWD/repository#subdirectory=packaging/clients"
-            mkdir from-git; cp example.mjs mistyped.mts from-git; cd from-git; echo '{}' > package.json
-            npm install --offline --no-audit --silent --cache ../npm-cache "git+file://$OLDPWD/repository"
+            mkdir from-clone; cp example.mjs mistyped.mts from-clone; cd from-clone; echo '{}' > package.json
+            npm install --offline --no-audit --silent --cache ../npm-cache \
+              --install-links ../repository/packaging/clients
             """);
     }
 
@@ -85,7 +85,7 @@ internal sealed class ClientPackageTests
     [TestCase($"PYTHONPATH=git {Python} example.py")]
     [TestCase($"PYTHONPATH=single {Python} example.py")]
     [TestCase("node example.mjs")]
-    [TestCase("node from-git/example.mjs")]
+    [TestCase("node from-clone/example.mjs")]
     public void The_first_program_runs(string command)
     {
         Operate("put", "{shop}/news", "the end");
@@ -109,8 +109,8 @@ internal sealed class ClientPackageTests
     }
 
     [Test]
-    public void The_package_from_git_has_the_version_and_types_and_can_be_required() => Run($"""
-        cd from-git
+    public void The_package_from_a_clone_has_the_version_and_types_and_can_be_required() => Run($"""
+        cd from-clone
         '{ClientFiles.Tsc}' --strict --noEmit --module nodenext --target es2022 --types node mistyped.mts
         node -p 'require("kvd-client").version'
         node -p 'require("./node_modules/kvd-client/package.json").version'
