@@ -366,15 +366,14 @@ internal sealed class LargeValueTests
         cluster.Await(get, withinMs: 1_000).Type.ShouldBe(FrameType.GetReply, get.ToString());
     }
 
-    /// <summary>Asks node 1 for a value of each primary. A local get has no node round.</summary>
+    /// <summary>Asks node 1 for a value of each primary, without a node round.</summary>
     private static SimReply GetOfSeveralNodes(SimCluster cluster, int bytes)
     {
         var keys = Enumerable.Range(0, 100).Select(i => $"k{i}").DistinctBy(cluster.LeaderOf).ToList();
         foreach (var key in keys) cluster.Await(Put(cluster, 1, key, bytes)).Type.ShouldBe(FrameType.WriteReply);
+        cluster[1].Coordinator.RoundsResumeNs = long.MaxValue;
         return cluster.Send(
-            1, FrameType.Get,
-            body => GetRequest.Encode(
-                body, ReadConsistency.Local, [.. keys.Select(key => new GetKey(Records.Key(key)))]));
+            1, FrameType.Get, body => GetRequest.Encode(body, ReadConsistency.Quorum, keys.Select(key => new GetKey(Records.Key(key))).ToArray()));
     }
 
     private static SimCluster Start(ulong seed, NodeOptions? options = null) => new SimCluster(seed, 3, 16, options ?? Options).Led();

@@ -17,6 +17,7 @@ internal sealed class LateScanTests
 
         // A smaller scan needs no worker.
         cluster.Await(cluster.Put(1, "key", new string('v', 70_000))).Type.ShouldBe(FrameType.WriteReply);
+        cluster.World.RunFor(200 * Millisecond);
         for (var node = 1; node <= 3; node++) cluster.SchedulerOf(node).LaneDelays["scans-0"] = 100 * Millisecond;
         var scans = Enumerable.Range(0, 30).Select(_ => Scan(cluster, timeoutMs: 1_000)).ToList();
         cluster.Await(cluster.Put(1, "other", "value")).Type
