@@ -97,7 +97,10 @@ internal sealed class ClusterTime(IClock clock, int members, int maxSkewMs, int 
     private long BootMs => clock.BootTimeNs / 1_000_000;
 
     /// <summary>The time against which expiry is checked, in ms since the Unix epoch: the later of a partition's log time and the clock. Any thread.</summary>
-    public long ExpiryNowMs(ulong logTime) => Math.Max(HybridTime.MsOf(logTime), WallMs);
+    public long ExpiryNowMs(ulong logTime) => ExpiryMs(logTime, WallMs);
+
+    /// <summary>The same with one reading of <see cref="WallMs"/>, for records that must expire together.</summary>
+    public static long ExpiryMs(ulong logTime, long wallMs) => Math.Max(HybridTime.MsOf(logTime), wallMs);
 
     /// <summary>The start of a time to live: the latest time that may be right. Any thread.</summary>
     public long TtlBeginsMs(ulong logTime) =>

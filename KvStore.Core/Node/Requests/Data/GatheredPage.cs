@@ -58,6 +58,8 @@ internal sealed class GatheredPage : ScatterGather
         _only = KeyPartition.TagOf(scan.Prefix.Span).Length < scan.Prefix.Length ? ThisNode.Topology.PartitionOf(scan.Prefix.Span) : null;
     }
 
+    protected override bool IsAnsweredByWorker => _round is not null;
+
     private IEnumerable<PartitionId> Partitions => _only is { } single ? [single] : ThisNode.Topology.Partitions;
 
     private bool IsSearch => _scan.Listing is { Part.IsEmpty: false };

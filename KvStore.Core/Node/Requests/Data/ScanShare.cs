@@ -213,11 +213,12 @@ internal sealed class ScanShare : IBarrierCompletion
 
         // On a slow disk, a short listing is better than none.
         var lateNs = (_coordinator.ThisNode.NowNs / 2) + (_context.DeadlineNs / 2);
+        var wallMs = _coordinator.ThisNode.Clock.WallMs;
         while (merge.MoveNext())
         {
             CachedAttempt.Spend(StepBytes + merge.Key.Length);
             var info = merge.Info;
-            if (!info.IsDead(_coordinator.ThisNode.Clock.ExpiryNowMs(merge.LogTime))
+            if (!info.IsDead(ClusterTime.ExpiryMs(merge.LogTime, wallMs))
                 && filter?.Admits(merge.Key, _scan.Prefix.Length) != false)
             {
                 var common = filter is null ? default : filter.CommonPrefixOf(merge.Key, _scan.Prefix.Length);

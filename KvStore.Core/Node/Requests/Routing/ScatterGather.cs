@@ -16,6 +16,9 @@ internal abstract class ScatterGather(Coordinator coordinator, in RequestContext
     /// <summary>Whether its parts may have had an effect.</summary>
     protected virtual bool IsWrite => false;
 
+    /// <summary>Whether a large answer always comes on a worker, which can then combine it, too.</summary>
+    protected virtual bool IsAnsweredByWorker => false;
+
     protected Coordinator Coordinator => coordinator;
 
     protected NodeContext ThisNode => coordinator.ThisNode;
@@ -60,7 +63,7 @@ internal abstract class ScatterGather(Coordinator coordinator, in RequestContext
     protected void OnPart()
     {
         if (Interlocked.Decrement(ref _left) > 0) return;
-        if (Interlocked.Read(ref _bytes) <= NodeContext.MaxBytesNow) End();
+        if (IsAnsweredByWorker || Interlocked.Read(ref _bytes) <= NodeContext.MaxBytesNow) End();
         else if (!ThisNode.LongWork.TryPost(_context.Client, 0, () => Run(End))) Continue(End);
     }
 

@@ -1,5 +1,6 @@
 using KvStore.Core.Node.Requests;
 using KvStore.Core.Node.Requests.Data;
+using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Watches.Replicas;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
@@ -108,8 +109,7 @@ internal sealed class PollReader(Coordinator coordinator, Feed feed, ReplyBudget
         return null;
     }
 
-    /// <summary>As <see cref="Runtime.ClusterTime.ExpiryNowMs"/>, with one reading of the clock for the whole reply.</summary>
-    private ulong TimeMs(ulong logTime) => Math.Max((ulong)HybridTime.MsOf(logTime), (ulong)_wallMs);
+    private ulong TimeMs(ulong logTime) => (ulong)ClusterTime.ExpiryMs(logTime, _wallMs);
 
     private PartitionChanges Elsewhere(PartitionId partition) =>
         new() { Position = new FeedPosition(partition.Value), IsElsewhere = true, Primary = coordinator.Heartbeats.LeaderHint(partition).Value };
