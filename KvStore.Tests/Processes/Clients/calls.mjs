@@ -122,7 +122,7 @@ async function mistakes(key) {
   const invalid = [
     kv.put(key, "v", { ...HOUR, keepTtl: true }), kv.put(key, "v", { ifAbsent: true, ifPresent: true }),
     kv.expire(key, { ttlMs: 0 }), kv.page(key, { limit: 0 }), kv.page(key, { cursor: "" }),
-    kv.batch([{ op: "expire", key }]),
+    kv.batch([{ op: "expire", key }]), kv.compareAndSet(key, "*", "v"),
   ];
   await Promise.all(invalid.map(call => assert.rejects(call, { code: "invalid_request" })));
   const mistyped = [

@@ -152,10 +152,10 @@ def mistakes(kv: Any, key: str) -> None:
     for call in (lambda: kv.put(key, "v", 5, keep_ttl=True), lambda: kv.put(key, "v", if_absent=True, if_present=True),
                  lambda: kv.expire(key, 0), lambda: kv.expire(key, -HOUR), lambda: kv.page(key, limit=0),
                  lambda: kv.page(key, cursor=""), lambda: kv.batch([{"op": "expire", "key": key}]),
-                 lambda: kv.put_json(key, float("nan"))):
+                 lambda: kv.put_json(key, float("nan")), lambda: kv.compare_and_set(key, "*", "v")):
         assert isinstance(error_of(call), ValueError)
     for call in (lambda: kv.expire(key, None), lambda: kv.put(key, "v", if_absent=None), lambda: kv.put_json(key, {1}),
-                 lambda: kv.page(key, limit=None), lambda: kv.scan(key, keys_only="no")):
+                 lambda: kv.page(key, limit=None), lambda: kv.scan(key, keys_only="no"), lambda: kv.expire(key, True)):
         assert isinstance(error_of(call), TypeError)
     assert kv.get(key) is None
 

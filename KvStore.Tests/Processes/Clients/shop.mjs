@@ -8,6 +8,7 @@ import { sessions } from "./sessions.mjs";
 const gate = new EventEmitter();
 const app = express();
 app.get("/limited", rateLimit("limited", 3, 3_600_000), (_, response) => response.send("admitted"));
+app.get("/other", rateLimit("other", 1, 3_600_000), (_, response) => response.send("admitted"));
 app.get("/resume", (_, response) => response.send(String(gate.emit("resume"))));
 app.use(sessions("a secret", 3_600_000));
 app.get("/login", (request, response, next) => {
@@ -20,6 +21,10 @@ app.get("/login", (request, response, next) => {
   });
 });
 app.get("/logout", (request, response, next) => request.session.destroy(error => error ? next(error) : response.end()));
+app.get("/remember", (request, response) => {
+  request.session.cookie.maxAge = 30 * 86_400_000;
+  response.end();
+});
 app.get("/cart", async (request, response) => {
   if (request.query.pause) {
     console.log("paused");

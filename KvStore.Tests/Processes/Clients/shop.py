@@ -13,9 +13,19 @@ from rate_limit import rate_limit
 gate = threading.Semaphore(0)
 
 
-@rate_limit(3, timedelta(hours=1))
+@rate_limit("limited", 3, timedelta(hours=1))
 def limited(request):
     return HttpResponse("admitted")
+
+
+@rate_limit("other", 1, timedelta(hours=1))
+async def other(request):
+    return HttpResponse("admitted")
+
+
+def remember(request):
+    request.session.set_expiry(30 * 86400)
+    return HttpResponse()
 
 
 def resume(request):
@@ -44,7 +54,7 @@ def cart(request):
     return HttpResponse(content)
 
 
-urlpatterns = [path(view.__name__, view) for view in (limited, resume, login, logout, cart)]
+urlpatterns = [path(view.__name__, view) for view in (limited, other, remember, resume, login, logout, cart)]
 settings.configure(
     SECRET_KEY="a secret", ALLOWED_HOSTS=["127.0.0.1"], ROOT_URLCONF=__name__, SESSION_ENGINE="kvd_sessions",
     MIDDLEWARE=["django.contrib.sessions.middleware.SessionMiddleware"], SESSION_SAVE_EVERY_REQUEST=True,

@@ -75,16 +75,24 @@ def overtake(query: str, cookie: str, meanwhile: Callable[[], object]) -> int:
 def check_expiry() -> None:
     cookie, key = log_in()
     assert has_an_hour(key) and text_of("/cart", cookie) == "empty" and text_of("/cart", "") == "nobody"
-    assert overtake("", cookie, lambda: (text_of("/cart?item=newer", cookie), kv.expire(key, 600))) == 200
-    assert has_an_hour(key) and text_of("/cart", cookie) == "newer"
+    assert overtake("", cookie, lambda: text_of("/cart?item=newer", cookie)) == 200
+    assert kv.expire(key, 600) and text_of("/cart", cookie) == "newer" and has_an_hour(key)
     renewed = visit("/login", cookie)[2]["Set-Cookie"].split(";")[0]
     assert text_of("/cart", renewed) == "newer" and text_of("/cart", cookie) == "nobody"
+
+
+def check_longer_lifetime() -> None:
+    cookie, key = log_in()
+    assert overtake("", cookie, lambda: text_of("/remember", cookie)) == 200
+    for _ in range(2):
+        assert kv.get(key).expires_at - datetime.now(timezone.utc) > timedelta(days=29)
+        assert text_of("/cart", cookie) == "empty"
 
 
 def check_logout(query: str) -> None:
     cookie, key = log_in()
     status = overtake(query, cookie, lambda: text_of("/logout", cookie))
-    assert status == (400 if framework == "django" else 200)
+    assert status == (400 if framework == "django" and query else 200)
     assert text_of("/cart", cookie) == "nobody" and kv.get(key) is None
 
 
@@ -97,7 +105,8 @@ def check_rate_limit() -> None:
     kv.expire(counter.key, 900)
     assert 600 < int(visit("/limited")[2]["Retry-After"]) <= 900
     kv.delete(counter.key)
-    assert text_of("/limited", "") == "admitted" and kv.delete(counter.key)
+    assert text_of("/limited", "") == "admitted" and [visit("/other")[0] for _ in range(2)] == [200, 429]
+    assert [kv.delete(counter.key) for counter in list(kv.scan("shop/rate/"))] == [True, True]
 
 
 def check_loss_of_each_node() -> None:
@@ -119,6 +128,7 @@ with tempfile.TemporaryDirectory() as temporary, start_shop(pathlib.Path(tempora
     try:
         port = int(shop.stdout.readline())
         check_expiry()
+        check_longer_lifetime()
         check_logout("")
         check_logout("&item=late")
         check_rate_limit()

@@ -80,7 +80,7 @@ def _amount(name: str, amount: object) -> str:
 def _seconds(name: str, seconds: Any, least: float, most: float = math.inf) -> float:
     if isinstance(seconds, timedelta):
         seconds = seconds.total_seconds()
-    if not isinstance(seconds, numbers.Number):
+    if not isinstance(seconds, numbers.Number) or isinstance(seconds, bool):
         raise TypeError(f"the argument '{name}' must be a number of seconds or a timedelta, not {_type_of(seconds)}")
     number: Any = seconds
     if not least <= float(number) <= most:
@@ -107,7 +107,7 @@ def _required_ttl(ttl: object) -> str:
 
 
 def _revision(revision: object) -> str:
-    if not isinstance(revision, str) or not re.fullmatch(r"[!#-~]+", revision):
+    if not isinstance(revision, str) or revision == "*" or not re.fullmatch(r"[!#-~]+", revision):
         raise _invalid("a revision must be the text that put returns, or the field revision of a record")
     return revision
 

@@ -152,7 +152,7 @@ export function ttlOf(ttlMs) {
 
 /** @param {unknown} revision */
 export function checkedRevision(revision) {
-  if (typeof revision === "string" && /^[!#-~]+$/.test(revision)) return revision;
+  if (typeof revision === "string" && revision !== "*" && /^[!#-~]+$/.test(revision)) return revision;
   throw invalid("a revision must be the text that put returns, or the field revision of a record");
 }
 
