@@ -28,6 +28,7 @@ internal sealed partial class MachineStalls : IDisposable
     /// <param name="directory">It is on the disk that holds the nodes' disks.</param>
     public MachineStalls(string directory, ChaosJournal journal)
     {
+        if (!OperatingSystem.IsLinux()) throw new PlatformNotSupportedException();
         _journal = journal;
         _file = File.Create(Path.Combine(directory, "probe"), bufferSize: 0, FileOptions.DeleteOnClose);
         Watch("the disk", () =>

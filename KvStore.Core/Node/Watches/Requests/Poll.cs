@@ -120,7 +120,10 @@ internal sealed class Poll : IHeldPoll, IBarrierCompletion
             if (position.Feed != 0) Interlocked.Increment(ref ThisNode.Counters.WatchGaps);
             var barrier = new ReadBarrier
             {
-                Partition = partition, DeadlineNs = deadlineNs, Completion = this, SkipsConfirmation = isConfirmed,
+                Partition = partition,
+                DeadlineNs = deadlineNs,
+                Completion = this,
+                SkipsConfirmation = isConfirmed,
             };
             if (!_coordinator.ShardOf(partition).TryPostRead(barrier)) OnBarrier(partition, BarrierVerdict.Expired, default);
         }
