@@ -5,6 +5,7 @@ using KvStore.Core.Node.FastWrites.StateMachine;
 using KvStore.Core.Node.KeyHistories.StateMachine;
 using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Replicas.Replication;
+using KvStore.Core.Node.Requests.Data;
 using KvStore.Core.Node.Requests.Routing;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Scrub;
@@ -74,6 +75,15 @@ internal static class PeerTargets
             Covers = [$"{nameof(ForwardCodec)}.{nameof(ForwardCodec.TakeAuthor)}"],
             Valid = random => BytesOf(buffer => ForwardCodec.WriteAuthor(buffer, new Author(AuthorKind.Token, new string('t', random.Next(1, 30)), "h"))),
             Read = ReadAuthor,
+        },
+        new DecoderTarget
+        {
+            Name = "peer-read-indexes",
+            Covers = [$"{nameof(ReplicaTerm)}.{nameof(ReplicaTerm.Decode)}"],
+            Valid = random => RandomBytes(random, 26 * random.Next(1, 5)),
+            Read = body => Decoded.Of(BytesOf(buffer => ReplicaTerm.Encode(buffer, ReplicaTerm.Decode(body.Span)))),
+            Refuses = [typeof(WireException)],
+            RoundTrips = true,
         },
         new DecoderTarget
         {

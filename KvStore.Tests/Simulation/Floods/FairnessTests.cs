@@ -14,11 +14,14 @@ internal sealed class FairnessTests
 
     private static readonly ClientAddress s_greedy = new(1, 1);
 
+    /// <summary>A scan that meets this value needs a worker.</summary>
+    private static readonly string s_large = new('v', 70_000);
+
     [Test]
     public void Reads_of_a_client_do_not_wait_for_those_of_another([Values("scans", "client-reads")] string lanes, [Values] bool isSameHost)
     {
         using var cluster = Started();
-        cluster.Await(cluster.Put(1, "key", "value")).Type.ShouldBe(FrameType.WriteReply);
+        cluster.Await(cluster.Put(1, "key", s_large)).Type.ShouldBe(FrameType.WriteReply);
         for (var node = 1; node <= 3; node++)
             foreach (var i in Enumerable.Range(0, 8)) cluster.SchedulerOf(node).LaneDelays[$"{lanes}-{i}"] = ReadNs;
 
@@ -39,6 +42,7 @@ internal sealed class FairnessTests
     public void The_topology_changes_while_all_client_reads_are_blocked()
     {
         using var cluster = Started();
+        cluster.Await(cluster.Put(1, "key", s_large)).Type.ShouldBe(FrameType.WriteReply);
         for (var node = 1; node <= 3; node++)
             cluster.SchedulerOf(node).IsHeld = lane =>
                 lane.StartsWith("scans", StringComparison.Ordinal) || lane.StartsWith("client-reads", StringComparison.Ordinal);
@@ -97,9 +101,10 @@ internal sealed class FairnessTests
     [Test]
     public void A_scan_takes_memory_for_the_parts_that_it_has_while_it_waits_for_the_rest([Values] bool isFull)
     {
-        const int valueBytes = 10_000;
+        const int valueBytes = 20_000;
         using var cluster = Started();
         for (var i = 0; i < 30; i++) cluster.Await(cluster.Put(1, $"key{i}", new string('v', valueBytes))).Type.ShouldBe(FrameType.WriteReply);
+        cluster[1].Coordinator.RoundsResumeNs = long.MaxValue;
         cluster.SchedulerOf(3).IsHeld = lane => lane.StartsWith("scans", StringComparison.Ordinal);
         var scan = Read(cluster, 1, "scans", s_greedy);
         scan.IsFull = isFull;

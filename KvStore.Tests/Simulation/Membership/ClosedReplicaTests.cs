@@ -86,7 +86,11 @@ internal sealed class ClosedReplicaTests
     {
         using var cluster = new SimCluster(1).Led();
         string[] keys = [Key, "other"];
-        foreach (var key in keys) cluster.Await(cluster.Put(1, key, key)).Type.ShouldBe(FrameType.WriteReply);
+
+        // A smaller get is not queued.
+        string[] values = [.. keys.Select(key => key.PadRight(70_000))];
+        foreach (var (key, value) in keys.Zip(values))
+            cluster.Await(cluster.Put(1, key, value)).Type.ShouldBe(FrameType.WriteReply);
         cluster.World.RunFor(Second);
         var node = cluster.LeaderOf(Key);
         cluster.SchedulerOf(node).IsHeld = lane => lane.StartsWith("client-reads", StringComparison.Ordinal);
@@ -99,7 +103,7 @@ internal sealed class ClosedReplicaTests
         cluster.World.RunFor(Second / 10);
         cluster.SchedulerOf(node).IsHeld = _ => false;
         cluster.Await(get).Type.ShouldBe(FrameType.GetReply, get.ToString());
-        GetReply.Decode(get.Body).Select(result => Encoding.UTF8.GetString(result.Value.Span)).ShouldBe(keys);
+        GetReply.Decode(get.Body).Select(result => Encoding.UTF8.GetString(result.Value.Span)).ShouldBe(values);
     }
 
     [Test]
