@@ -102,6 +102,8 @@ internal sealed class Coordinator
     /// <summary>No <see cref="NodeRound"/> begins before this time (ns since boot), because one has failed.</summary>
     internal long RoundsResumeNs { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
+    internal InlineReads InlineReads { get; } = new();
+
     internal Node.Etcd.RangeCounts RangeCounts { get; } = new();
 
     internal Node.Etcd.ShownState EtcdShown { get; } = new();

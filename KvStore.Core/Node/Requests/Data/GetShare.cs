@@ -96,7 +96,7 @@ internal sealed class GetShare
             if (!isLate && _round?.Holds() != false)
             {
                 if (!isNow) Read(buffer);
-                else if (!CachedAttempt.TryRun(() => Read(buffer), NodeContext.MaxBytesNow)) return false;
+                else if (!_coordinator.InlineReads.TryRun(() => Read(buffer))) return false;
             }
 
             if (_round?.Holds() == false) GatheredGet.Start(_coordinator, _context, GetRequestView.Decode(_body.Span));

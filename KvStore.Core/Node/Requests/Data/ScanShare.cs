@@ -152,8 +152,8 @@ internal sealed class ScanShare : IBarrierCompletion
         RequestFault? fault = null;
         try
         {
-            if (!isNow) fault = Read(buffer);
-            else if (!CachedAttempt.TryRun(() => fault = Read(buffer), NodeContext.MaxBytesNow)) return false;
+            if (!isNow || _candidates.Count == 0) fault = Read(buffer);
+            else if (!_coordinator.InlineReads.TryRun(() => fault = Read(buffer))) return false;
         }
         catch (Exception cause) when (cause is not ColdReadException)
         {
