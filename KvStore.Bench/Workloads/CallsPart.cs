@@ -1,7 +1,11 @@
 using System.CommandLine;
 using System.Globalization;
+using Google.Protobuf;
+using Grpc.Net.Client;
 using KvStore.Bench.Cluster;
 using KvStore.Bench.Load;
+using KvStore.Bench.Peers.Etcd;
+using KvStore.Bench.Peers.Etcd.Wire;
 using KvStore.Bench.Peers.Kvd;
 using KvStore.Bench.Peers.Redis;
 using KvStore.Bench.Processes;
@@ -46,9 +50,8 @@ internal sealed class CallsPart(CommonOptions common, Option<int?> rounds) : ICl
             await CompareAsync(call.Name, valkey, call.Goal, cluster => TimeAsync(cluster, call, cancellation));
 
         var listing = new Call("Node lists ten keys, the servers", "calls.mjs", "list", 1_000, WithServers: true, 0.35);
-        await using var ranges = new WorkloadClients(etcd, new(listing.Name, ListAsync) { Clients = 1 }, cancellation);
         await CompareAsync(listing.Name, etcd, listing.Goal, async cluster => cluster == etcd
-            ? await ranges.MeasureAsync(TimeSpan.FromSeconds(1))
+            ? await TimeRangesAsync((EtcdCluster)etcd, listing.Count, cancellation)
             : (await RunScriptAsync(kvd, listing, cancellation)).ServersUs);
 
         int deleted = quick ? DeletedKeys / 100 : DeletedKeys;
@@ -85,8 +88,25 @@ internal sealed class CallsPart(CommonOptions common, Option<int?> rounds) : ICl
         }
     }
 
-    private static async Task ListAsync(Caller caller) =>
-        Caller.Expect((await caller.Store.ListAsync($"s/{caller.Pick(Keys / 10):D3}/", limit: 1_000)).Count, 10);
+    /// <summary>The ranges are linearizable, and go to a follower. So etcd must ask a peer, as kvd must.</summary>
+    private static async Task<double> TimeRangesAsync(EtcdCluster etcd, int count, CancellationToken cancellation)
+    {
+        string? leader = await EtcdTarget.FindLeaderAsync(etcd.ClientUrls, pinned: null, cancellation);
+        using GrpcChannel channel = EtcdTarget.OpenChannel(etcd.ClientUrls.First(url => url != leader), pinned: null);
+        (var keys, double before) = (new KV.KVClient(channel), etcd.CpuSeconds);
+        for (int done = 0; done < count; done++)
+        {
+            string folder = $"s/{Random.Shared.Next(Keys / 10):D3}";
+            var range = new RangeRequest
+            {
+                Key = ByteString.CopyFromUtf8($"{folder}/"),
+                RangeEnd = ByteString.CopyFromUtf8($"{folder}0"),
+            };
+            Caller.Expect((await keys.RangeAsync(range, cancellationToken: cancellation)).Kvs.Count, 10);
+        }
+
+        return 1e6 * (etcd.CpuSeconds - before) / count;
+    }
 
     private static async Task<double> TimeAsync(ServerCluster cluster, Call call, CancellationToken cancellation)
     {
