@@ -301,6 +301,7 @@ internal sealed class LargeValueTests
         using var cluster = Start(9);
         for (var i = 0; i < 12; i++) cluster.Await(Put(cluster, 1, $"large/{i:D2}", 100_000)).Type.ShouldBe(FrameType.WriteReply);
         for (var i = 1; i <= 3; i++) cluster.SchedulerOf(i).IsHeld = lane => lane.StartsWith("long-work", StringComparison.Ordinal);
+        cluster[node].Coordinator.RoundsResumeNs = long.MaxValue;
         var page = Scan(cluster, node, "large/", keysOnly: false);
         ScanReply.Decode(cluster.Await(Scan(cluster, node, "large/", keysOnly: true)).Body).Records.Count.ShouldBe(12);
         page.IsDone.ShouldBeFalse();

@@ -54,6 +54,7 @@ internal sealed class CompletionTests
         .ShouldBe(new CommandTree().Root.Subcommands.Select(command => command.Name), ignoreOrder: true);
 
     /// <summary>A function stands in for kvctl. It answers only the words that the shell should pass.</summary>
+    [Slow] // Only that tier installs zsh and fish.
     [TestCase("bash", "cl", "cluster")]
     [TestCase("bash", "op ", "cancel list pause resume show wait")]
     [TestCase("bash", "delete a user:", "1")]
