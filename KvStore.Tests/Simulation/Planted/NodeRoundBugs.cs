@@ -19,7 +19,8 @@ internal static class NodeRoundBugs
             Story = "NodeRoundTests.A_fast_write",
         },
         new("round-reads-an-earlier-state", "a follower answers only with the primary's state",
-            new PlantedEdit(Round, "Applied.Index == part.ReadIndex", "Applied.Index <= part.ReadIndex"))
+            new PlantedEdit(
+                Round, "held.Store.Applied.Index == part.ReadIndex", "held.Store.Applied.Index <= part.ReadIndex"))
         {
             Story = "NodeRoundTests.A_follower_that_lacks",
         },
