@@ -16,7 +16,7 @@ internal static class NodeRoundBugs
         new("round-ignores-fast-writes", "a default read shows the primary's fast writes",
             new PlantedEdit(Indexes, "leader.Store.HasOverlay", "false"))
         {
-            Story = "NodeRoundTests.A_fast_write",
+            Story = "A_fast_write_shows_before_it_is_replicated",
         },
         new("round-reads-an-earlier-state", "a follower answers only with the primary's state",
             new PlantedEdit(
