@@ -42,7 +42,8 @@ internal sealed class ChaosTests
         TestContext.Out.WriteLine(output);
 
         // CI keeps only the first lines of a failure, and cuts long ones.
-        var violations = output.Split('\n').Where(line => line.StartsWith("VIOLATION", StringComparison.Ordinal))
+        var violations = output.Split('\n')
+            .Where(line => line.StartsWith("VIOLATION", StringComparison.Ordinal) || line.Contains("STALL of"))
             .SelectMany(line => line.Chunk(200)).Select(part => $"{new string(part)}\n");
         if (status != 0) Assert.Fail($"again: ./build.sh chaos {arguments}\n{string.Concat(violations)}{output}");
         foreach (var fault in faults) output.ShouldContain($"FAULT {fault}");

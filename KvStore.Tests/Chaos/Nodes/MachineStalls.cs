@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Globalization;
 using System.Runtime.InteropServices;
@@ -6,20 +5,16 @@ using System.Runtime.InteropServices;
 namespace KvStore.Tests.Chaos.Nodes;
 
 /// <summary>
-/// Witnesses the faults that no plan has ordered: a core, the disk or this process stalls. The emulated network
-/// runs in this process, and all nodes share the cores and the disk. To the nodes, a stall is a cut or a pause.
+/// Logs when a core, the disk or this process stalls. The emulated network runs in this process, and all nodes share
+/// the cores and the disk, so a stall may explain a violation. It excuses none, because the nodes may have caused it.
 /// </summary>
 internal sealed partial class MachineStalls : IDisposable
 {
     /// <summary>Half of the silence after which nodes hold an election.</summary>
     private const long StallNs = 500_000_000;
 
-    /// <summary>The elections that a stall causes end in this time.</summary>
-    private const long AftermathNs = 2_000_000_000;
-
     private const int ProbeEveryMs = 100;
 
-    private readonly ConcurrentQueue<(long FromNs, long UntilNs)> _stalls = new();
     private readonly ManualResetEventSlim _stop = new();
     private readonly List<Thread> _witnesses = [];
     private readonly ChaosJournal _journal;
@@ -42,9 +37,6 @@ internal sealed partial class MachineStalls : IDisposable
             Watch($"core {core}", () => _ = SetAffinity(thread: 0, sizeof(long), 1L << core));
     }
 
-    public bool Excuses(long fromNs, long untilNs) =>
-        _stalls.Any(stall => stall.FromNs <= untilNs && fromNs <= stall.UntilNs + AftermathNs);
-
     public void Dispose()
     {
         _stop.Set();
@@ -62,7 +54,6 @@ internal sealed partial class MachineStalls : IDisposable
                 probe();
                 var lateNs = _journal.NowNs - lastNs - (ProbeEveryMs * 1_000_000L);
                 if (lateNs < StallNs) continue;
-                _stalls.Enqueue((lastNs, _journal.NowNs));
                 _journal.Say(string.Create(CultureInfo.InvariantCulture, $"STALL of {what} for {lateNs / 1e9:F1} s"));
             }
         });

@@ -209,12 +209,12 @@ internal sealed class ChaosRun : IAsyncDisposable
         var violations = _journal.Problems.ToList();
         foreach (var check in checks)
             foreach (var problem in check.Check(history).Take(MaxToldOfEach)) violations.Add(new Violation(check.Name, problem));
-        foreach (var failure in _history.Failures.Where(failure => !IsExcused(failure.InvokedNs, failure.CompletedNs)).Take(MaxToldOfEach))
+        foreach (var failure in _history.Failures.Where(failure => !nemesis.Excuses(failure.InvokedNs, failure.CompletedNs)).Take(MaxToldOfEach))
             violations.Add(
                 new Violation("requests", string.Create(CultureInfo.InvariantCulture,
                 $"failed after {(failure.CompletedNs - failure.InvokedNs) / 1e9:F1} s, though nothing was wrong: {failure.Text}")));
         var cut = DurabilityCheck.CutFastWrites(history).ToList();
-        foreach (var write in cut.Where(write => !IsExcused(write.InvokedNs, write.CompletedNs + FastWriteSpreadsNs)).Take(MaxToldOfEach))
+        foreach (var write in cut.Where(write => !nemesis.Excuses(write.InvokedNs, write.CompletedNs + FastWriteSpreadsNs)).Take(MaxToldOfEach))
             violations.Add(new Violation("fast-writes", $"acknowledged and cut by a new leader, though nothing was wrong: {write}"));
         WriteHistory(history);
         return new ChaosReport(
@@ -222,9 +222,6 @@ internal sealed class ChaosRun : IAsyncDisposable
             [.. checks.Select(c => c.Name), "exit-status", "clients", "nodes", "damage", "recovery",
                 "rest", "requests", "fast-writes", "moves", "places", .. CoordinationLoad.Checks, .. EtcdLoad.Checks],
             violations, cut.Count, nemesis.Healings, coordination);
-
-        bool IsExcused(long fromNs, long untilNs) =>
-            nemesis.Excuses(fromNs, untilNs) || _stalls.Excuses(fromNs, untilNs);
     }
 
     private void WriteHistory(ObservedHistory history)
