@@ -5,10 +5,12 @@ using Shouldly;
 
 namespace KvStore.Tests.Chaos;
 
-/// <summary>Short runs of the chaos command; `./build.sh chaos` makes the long ones.</summary>
+/// <summary>
+/// Short runs of the chaos command; `./build.sh chaos` makes the long ones. They run alone, because other tests would
+/// starve the nodes and their emulated network, and so cause elections that no fault explains.
+/// </summary>
 [TestFixture]
-[Parallelizable]
-[RunsFirst]
+[NonParallelizable]
 [Slow]
 internal sealed class ChaosTests
 {
@@ -29,6 +31,11 @@ internal sealed class ChaosTests
         Check("--sequence locks --rounds 16", ["kill-holders", "isolate", "pause-holders", "slow-disk"])
             .ShouldMatch("16 lock-rounds\n.* [1-4] fenced writes of the old copy were refused");
 
+    /// <summary>No fault excuses a failed request here.</summary>
+    [Test]
+    public void Clients_do_not_notice_membership_changes() =>
+        Check("--seconds 20 --partitions 64", ChaosFaultKind.Join, ChaosFaultKind.Leave, ChaosFaultKind.ReplaceDead);
+
     private static void Check(string options, params ChaosFaultKind[] kinds) =>
         Check($"{options} --nodes 3 --faults {string.Join(',', kinds.Select(ChaosFault.NameOf))} --in-order", [.. kinds.Select(ChaosFault.NameOf)]);
 
@@ -42,8 +49,9 @@ internal sealed class ChaosTests
         TestContext.Out.WriteLine(output);
 
         // CI keeps only the first lines of a failure, and cuts long ones.
-        var violations = output.Split('\n')
-            .Where(line => line.StartsWith("VIOLATION", StringComparison.Ordinal) || line.Contains("STALL of"))
+        var lines = output.Split('\n');
+        var violations = lines.Where(line => line.StartsWith("VIOLATION", StringComparison.Ordinal))
+            .Concat(lines.Where(line => line.Contains("STALL of")))
             .SelectMany(line => line.Chunk(200)).Select(part => $"{new string(part)}\n");
         if (status != 0) Assert.Fail($"again: ./build.sh chaos {arguments}\n{string.Concat(violations)}{output}");
         foreach (var fault in faults) output.ShouldContain($"FAULT {fault}");
@@ -58,18 +66,5 @@ internal sealed class ChaosTests
         string[] self = Path.GetFileNameWithoutExtension(program) == "dotnet" ? [typeof(ChaosTests).Assembly.Location] : [];
         var result = new ProcessRunner(program, [.. self, .. arguments]).Run();
         return (result.ExitCode, result.Error + result.Out);
-    }
-
-    /// <summary>
-    /// No fault excuses a failed request here. Other tests can starve the nodes and their emulated network until they
-    /// hold elections, so this runs alone.
-    /// </summary>
-    [NonParallelizable]
-    [Slow]
-    internal sealed class WithoutFaults
-    {
-        [Test]
-        public void Clients_do_not_notice_membership_changes() => Check(
-            "--seconds 20 --partitions 64", ChaosFaultKind.Join, ChaosFaultKind.Leave, ChaosFaultKind.ReplaceDead);
     }
 }

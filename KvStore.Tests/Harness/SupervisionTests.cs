@@ -43,7 +43,6 @@ internal sealed class SupervisionTests
         Directory.Delete(folder, recursive: true);
     }
 
-    [NonParallelizable]
     [TestFixtureSource(typeof(SupervisionTests), nameof(OnlyOnPurpose))]
     internal sealed class Failing(int one)
     {

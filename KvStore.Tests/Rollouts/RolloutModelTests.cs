@@ -3,7 +3,6 @@ using NUnit.Framework;
 
 namespace KvStore.Tests.Rollouts;
 
-[Parallelizable]
 internal sealed class RolloutModelTests
 {
     [Test]

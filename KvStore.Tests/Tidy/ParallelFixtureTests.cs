@@ -13,7 +13,8 @@ internal sealed partial class ParallelFixtureTests
     [Test]
     public void In_memory_fixtures_need_no_real_time_no_kvd_and_no_process_wide_state()
     {
-        var inMemory = Fixtures.Where(file => InMemoryFixturesAttribute.Folders.Contains(file.Path.Split('/')[1]) && !OptsOut().IsMatch(file.Text)).ToList();
+        var inMemory = Fixtures.Where(file => InMemoryFixturesAttribute.Covers(file.Path.Replace('/', '.')))
+            .Where(file => !OptsOut().IsMatch(file.Text)).ToList();
         inMemory.ShouldNotBeEmpty();
         inMemory.Where(file => RealTime().IsMatch(file.Text) || ProcessWideState().IsMatch(file.Text)).Select(file => file.Path)
             .ShouldBeEmpty("mark these fixtures [NonParallelizable]");
@@ -33,6 +34,13 @@ internal sealed partial class ParallelFixtureTests
         typeof(ParallelFixtureTests).Assembly.GetTypes().SelectMany(type => type.GetMethods())
             .Where(method => method.IsDefined(typeof(NonParallelizableAttribute), false) && method.GetParameters().Length > 0)
             .ShouldBeEmpty("mark their fixtures [NonParallelizable] instead");
+
+    /// <summary>NUnit gives it the attributes of the enclosing type first, and ignores the second.</summary>
+    [Test]
+    public void No_nested_fixture_opts_out_alone() =>
+        typeof(ParallelFixtureTests).Assembly.GetTypes()
+            .Where(type => type.IsNested && type.IsDefined(typeof(NonParallelizableAttribute), false))
+            .ShouldBeEmpty("give these fixtures their own files");
 
     [GeneratedRegex(@"^\[NonParallelizable\]", RegexOptions.Multiline)]
     private static partial Regex OptsOut();

@@ -4,7 +4,6 @@ using NUnit.Framework;
 namespace KvStore.Tests.Daemon.Ctl.Services.Fleet;
 
 /// <summary>Deploys to programs as they really behave. KVD_SIM_SEEDS and KVD_SIM_FIRST choose other seeds.</summary>
-[Parallelizable]
 [Slow]
 internal sealed class FleetModelTests
 {
