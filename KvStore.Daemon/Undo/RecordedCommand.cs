@@ -45,7 +45,7 @@ internal sealed class RecordedCommand(ChangeStamp stamp, ReadOnlyMemory<byte> fi
         return a[..length];
     }
 
-    /// <summary>Before release 0.6, only the node at an operator's local socket knew where that operator was.</summary>
+    /// <summary>In a stored history, only some of a local operator's changes may say where that operator was.</summary>
     public static Author BetterOf(Author a, Author b) => b.Kind == AuthorKind.LocalOperator ? b : a;
 
     /// <summary>Returns the word by which an undo chooses an author. No token has the name of the others.</summary>
