@@ -16,8 +16,11 @@ internal sealed class FloodLimit
     /// <summary>The phases after the last sign of a flood. First all writes are refused, and then the excess.</summary>
     private const long FlushNs = 700_000_000, FloodNs = 30_000_000_000;
 
-    /// <summary>The writes that a flooded connection may have open, and those of them that are served.</summary>
-    private const int FlushedWrites = 32, OpenWrites = 340, ServedWrites = 256;
+    /// <summary>The writes that a connection may have open while all are refused.</summary>
+    private const int FlushedWrites = 32;
+
+    /// <summary>The open writes that are served, and those to be refused. All writers of a node share them.</summary>
+    private const int ServedWrites = 256, ExcessWrites = 84, MinServedWrites = 8, MinExcessWrites = 24;
 
     /// <summary>A cancelled write adds this much to the score, and another write subtracts 1.</summary>
     private const int CancelScore = 3, MaxScore = 64 * CancelScore;
@@ -30,13 +33,18 @@ internal sealed class FloodLimit
     public bool IsFlooded(long nowNs) => nowNs - Volatile.Read(ref _signNs) < FloodNs;
 
     /// <summary>Returns how many writes the client may have open, or null if there is no limit.</summary>
-    public int? MaxWrites(long nowNs) => IsFlushing(nowNs) ? FlushedWrites : IsFlooded(nowNs) ? OpenWrites : null;
+    /// <param name="writers">The node's connections that have writes in progress.</param>
+    public int? MaxWrites(int writers, long nowNs) =>
+        IsFlushing(nowNs) ? FlushedWrites
+        : IsFlooded(nowNs) ? Served(writers) + Math.Max(MinExcessWrites, ExcessWrites / Math.Max(1, writers))
+        : null;
 
     /// <param name="writes">Those that the connection has in progress.</param>
-    public bool Refuses(int writes, long nowNs) => IsFlushing(nowNs) || (IsFlooded(nowNs) && writes > ServedWrites);
+    public bool Refuses(int writes, int writers, long nowNs) =>
+        IsFlushing(nowNs) || (IsFlooded(nowNs) && writes > Served(writers));
 
     /// <summary>A flood begins when the node lacks the CPU time to empty the socket. One reader calls it.</summary>
-    /// <param name="calls">All that the connection has begun.</param>
+    /// <param name="calls">All that the node has begun, because a flood may come through many connections.</param>
     public void OnRead(bool isBehind, long calls, long nowNs)
     {
         _behindSince = isBehind ? _behindSince ?? (nowNs, calls) : null;
@@ -53,6 +61,8 @@ internal sealed class FloodLimit
             if (_score == MaxScore && IsFlooded(nowNs)) Volatile.Write(ref _signNs, nowNs);
         }
     }
+
+    private static int Served(int writers) => Math.Max(MinServedWrites, ServedWrites / Math.Max(1, writers));
 
     private bool IsFlushing(long nowNs) => nowNs - Volatile.Read(ref _signNs) < FlushNs;
 }

@@ -14,8 +14,8 @@ internal sealed class FloodLimitTests
     public void Only_a_long_and_large_backlog_is_a_flood(int seconds, int calls, bool isFlood)
     {
         var limit = Behind(seconds, calls);
-        (limit.MaxWrites(seconds * Second) is not null).ShouldBe(isFlood);
-        limit.Refuses(writes: 5_000, seconds * Second).ShouldBe(isFlood);
+        (limit.MaxWrites(writers: 1, seconds * Second) is not null).ShouldBe(isFlood);
+        limit.Refuses(writes: 5_000, writers: 1, seconds * Second).ShouldBe(isFlood);
     }
 
     [Test]
@@ -34,7 +34,18 @@ internal sealed class FloodLimitTests
         (StateAt(4), StateAt(5), StateAt(34)).ShouldBe(((32, true, true), (340, false, true), (null, false, false)));
 
         (int?, bool, bool) StateAt(long at) =>
-            (limit.MaxWrites(at * Second), limit.Refuses(1, at * Second), limit.Refuses(300, at * Second));
+            (limit.MaxWrites(1, at * Second), limit.Refuses(1, 1, at * Second), limit.Refuses(300, 1, at * Second));
+    }
+
+    [TestCase(0, 256, 340)]
+    [TestCase(16, 16, 40)]
+    [TestCase(1_000, 8, 32)]
+    public void The_writers_of_a_node_share_the_limit(int writers, int served, int open)
+    {
+        var limit = Behind(seconds: 4, calls: 20_000);
+        limit.MaxWrites(writers, 5 * Second).ShouldBe(open);
+        limit.Refuses(served, writers, 5 * Second).ShouldBeFalse();
+        limit.Refuses(served + 1, writers, 5 * Second).ShouldBeTrue();
     }
 
     [Test]

@@ -39,12 +39,12 @@ internal sealed class RawHttp2 : IDisposable
         to.Write(body);
     }
 
-    public static byte[] HeadersOf(string method, string token)
+    public static byte[] HeadersOf(string method, string token, params string[][] more)
     {
         string[][] fields =
         [
             [":method", "POST"], [":scheme", "http"], [":authority", "x"], [":path", $"/etcdserverpb.{method}"],
-            ["content-type", "application/grpc"], ["te", "trailers"], ["token", token],
+            ["content-type", "application/grpc"], ["te", "trailers"], ["token", token], .. more,
         ];
         var block = fields.Select(field => $"\0{(char)field[0].Length}{field[0]}{(char)field[1].Length}{field[1]}");
         return Encoding.ASCII.GetBytes(string.Concat(block));

@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Buffers.Binary;
 using System.Net.Sockets;
+using System.Runtime.InteropServices;
 using System.Text;
 using System.Threading.Channels;
 using Google.Protobuf;
@@ -12,8 +13,8 @@ namespace KvStore.Tests.Qualification.Overload;
 
 /// <summary>
 /// Sends puts to the etcd listener, which has only strong writes. As Go's client does, it opens each stream as soon as
-/// it may, on one connection, sends their data in turns, and cancels a call at its deadline. The libraries of .NET need
-/// more time for a refusal than the node.
+/// it may, on one connection, sends their data in turns, and tells the node its deadline, at which it cancels the
+/// call. The libraries of .NET need more time for a refusal than the node.
 /// </summary>
 internal sealed class EtcdWriter(NetworkStream link, EtcdClient etcd) : IHeavyWriter
 {
@@ -25,9 +26,9 @@ internal sealed class EtcdWriter(NetworkStream link, EtcdClient etcd) : IHeavyWr
 
     private readonly Lock _gate = new();
     private readonly Channel<bool> _wakeUp = Channel.CreateBounded<bool>(1);
-    private readonly byte[] _putHeaders = HeadersOf("KV/Put", etcd.Token ?? "");
     private readonly Queue<Call> _unopened = new(), _sending = new(), _byDeadline = new();
     private readonly Dictionary<int, Call> _open = [];
+    private readonly Dictionary<long, byte[]> _putHeaders = [];
     private readonly PeriodicTimer _deadlines = new(TimeSpan.FromMilliseconds(20));
     private ArrayBufferWriter<byte> _output = new();
     private int _lastId = -1, _maxStreams, _window = FirstWindow, _streamWindow = FirstWindow;
@@ -55,7 +56,7 @@ internal sealed class EtcdWriter(NetworkStream link, EtcdClient etcd) : IHeavyWr
     {
         var put = EtcdClient.Put(key[Keyspace.Length..]);
         put.Value = UnsafeByteOperations.UnsafeWrap(value);
-        var call = new Call(_putHeaders) { Rest = Framed(put) };
+        var call = new Call(null) { Rest = Framed(put) };
         lock (_gate)
         {
             if (_isClosed) return Task.FromResult("not sent");
@@ -146,11 +147,14 @@ internal sealed class EtcdWriter(NetworkStream link, EtcdClient etcd) : IHeavyWr
             if (call.Task.IsCompleted) continue;
             (call.Id, call.Window) = (_lastId += 2, _streamWindow);
             _open.Add(call.Id, call);
-            Write(Headers, EndHeaders, call.Id, call.Headers);
+            Write(Headers, EndHeaders, call.Id, call.Headers ?? PutHeaders(call.LeftMs));
             _sending.Enqueue(call);
             WriteData();
         }
     }
+
+    private byte[] PutHeaders(long leftMs) => CollectionsMarshal.GetValueRefOrAddDefault(_putHeaders, leftMs, out _) ??=
+        HeadersOf("KV/Put", etcd.Token ?? "", ["grpc-timeout", $"{Math.Max(1, leftMs)}m"]);
 
     private void WriteData()
     {
@@ -239,14 +243,17 @@ internal sealed class EtcdWriter(NetworkStream link, EtcdClient etcd) : IHeavyWr
         call.Renewals?.TryWrite(false);
     }
 
-    private sealed class Call(byte[] headers)
+    /// <param name="headers">Null for a put.</param>
+    private sealed class Call(byte[]? headers)
         : TaskCompletionSource<string>(TaskCreationOptions.RunContinuationsAsynchronously)
     {
         private readonly long _beganMs = Environment.TickCount64;
 
-        public byte[] Headers => headers;
+        public byte[]? Headers => headers;
 
-        public bool IsLate => Environment.TickCount64 - _beganMs > PutLoad.DeadlineSeconds * 1_000;
+        public long LeftMs => _beganMs + (long)(PutLoad.DeadlineSeconds * 1_000) - Environment.TickCount64;
+
+        public bool IsLate => LeftMs < 0;
 
         /// <summary>Takes the results of a keep-alive stream. Null for a put.</summary>
         public ChannelWriter<bool>? Renewals { get; init; }
