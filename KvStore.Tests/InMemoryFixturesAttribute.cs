@@ -10,9 +10,10 @@ using NUnit.Framework.Internal;
 namespace KvStore.Tests;
 
 /// <summary>
-/// Makes the fixtures in <see cref="s_folders"/> parallel, and gives them the category <c>InMemory</c>. They use simulated clocks, disks and networks,
-/// so load cannot fail them, and `./build.sh test` runs them in the background. A fixture opts out with <c>[NonParallelizable]</c>.
-/// All other fixtures run one at a time, unless they are marked <c>[Parallelizable]</c>.
+/// Makes the fixtures in <see cref="s_folders"/> parallel, and gives them the category <c>InMemory</c>. They use
+/// simulated clocks, disks and networks, so load cannot fail them, and `./build.sh test` runs them in the background. A
+/// fixture opts out with <c>[NonParallelizable]</c>. All other fixtures run one at a time, unless they are marked
+/// <c>[Parallelizable]</c>.
 /// </summary>
 [AttributeUsage(AttributeTargets.Assembly)]
 internal sealed class InMemoryFixturesAttribute : NUnitAttribute, IApplyToTest

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds the kvd of a released commit into out/releases/COMMIT, unless it is there. Concurrent calls wait for each other.
-# The build is managed: a native one would take minutes, and write the same bytes. ReadyToRun halves its start.
+# The build is managed: a native one would take minutes, and write the same bytes. ReadyToRun shortens its start.
 # usage: KvStore.Tests/Releases/build.sh COMMIT    (status 3: the git history lacks the commit)
 set -euo pipefail
 cd "$(dirname "$0")/../.."
