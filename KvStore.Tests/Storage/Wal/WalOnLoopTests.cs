@@ -65,10 +65,10 @@ internal sealed class WalOnLoopTests
         _files.Syncers.ShouldBe(["loop-0", "wal"]);
     }
 
+    /// <summary>It is the first sync, because a later record could find the log busy, and go to its thread.</summary>
     [Test]
     public void A_sync_that_fails_on_the_loop_stops_the_log_and_confirms_nothing()
     {
-        AwaitDurable(Submit(1));
         _files.Failure = new DiskException("fdatasync", "segment", 5, "Input/output error");
         Submit(1);
         Eventually.Holds(() => _listener.Failure is not null);
@@ -76,8 +76,8 @@ internal sealed class WalOnLoopTests
         // The kernel reports a lost write only once, so a second sync would succeed.
         _files.Failure = null;
         _log.Dispose();
-        (_listener.Failures, _listener.Durable, _log.Durable).ShouldBe((1, new Lsn(1), new Lsn(1)));
-        _files.Syncers.ShouldBe(["loop-0", "loop-0"]);
+        (_listener.Failures, _listener.Durable, _log.Durable).ShouldBe((1, new Lsn(0), new Lsn(0)));
+        _files.Syncers.ShouldBe(["loop-0"]);
     }
 
     /// <summary>Either thread may open a segment.</summary>
