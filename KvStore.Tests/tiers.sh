@@ -18,10 +18,6 @@ run_group() {
 # Tells whether a process can take idle priority, and leave it again. That usually needs root.
 can_lower_priority() { chrt --idle 0 chrt --other 0 true 2> /dev/null; }
 
-# Tiered compilation optimizes no method while new ones keep being called, and in a simulation that lasts for minutes.
-# So the runtime optimizes each method at once. The young generation gets 64 MiB.
-tune_for_simulations() { export DOTNET_TC_QuickJit=0 DOTNET_GCgen0size=4000000; }
-
 # at_idle_priority COMMAND...: call it in the background, because the priority stays with the shell.
 at_idle_priority() {
   if ! can_lower_priority; then "$@"; return; fi
@@ -122,11 +118,7 @@ run_tests() {
   # Tiers and groups are a category and its negation, so each test runs exactly once. They are not lists of names, because NUnit's adapter
   # may drop a filter of names that selects very many tests, and then runs all of them.
   # The in-memory tests need neither a kvd nor a quiet machine. So they get the CPU time that the rest leaves.
-  {
-    if [[ $name == slow ]]; then tune_for_simulations; fi
-    at_idle_priority run_group "$results" in-memory 3 "$tier&TestCategory=InMemory${filter:+&($filter)}" \
-      "${arguments[@]}"
-  } &
+  at_idle_priority run_group "$results" in-memory 3 "$tier&TestCategory=InMemory${filter:+&($filter)}" "${arguments[@]}" &
   in_memory=$!
   # A background job does not see Ctrl-C.
   trap 'for_background_processes kill -KILL' EXIT

@@ -13,7 +13,6 @@ quick() {
 simulate() {
   need_sdk
   packaging/compile.sh build KvStore.Tests -c Release
-  tune_for_simulations
   exec dotnet KvStore.Tests/bin/Release/net11.0/KvStore.Tests.dll simulate "$@"
 }
 
