@@ -65,17 +65,13 @@ internal sealed class TlsVersionTests
         await Eventually.HoldsAsync(() => _cluster.Nodes[0].Log.Contains($"handshake failure. {Aborted}"));
     }
 
-    /// <summary>curl closes the connection after its alert, and a busy node may then drop it unread.</summary>
     [Test]
-    public void The_log_names_the_remedy_for_a_client_without_the_CA()
+    public async Task The_log_names_the_remedy_for_a_client_without_the_CA()
     {
         if (!SystemTool.Exists("curl")) Assert.Ignore("curl is not installed");
-        var curl = new ProcessRunner("curl", ["--noproxy", "*", $"https://127.0.0.1:{_cluster.ApiPorts[0]}/"]);
-        Eventually.Holds(() =>
-        {
-            curl.Run().ExitCode.ShouldBe(60);
-            return _cluster.Nodes[0].Log.Contains($"unknown ca. {Aborted}");
-        });
+        new ProcessRunner("curl", ["--noproxy", "*", $"https://127.0.0.1:{_cluster.ApiPorts[0]}/"]).Run()
+            .ExitCode.ShouldBe(60);
+        await Eventually.HoldsAsync(() => _cluster.Nodes[0].Log.Contains($"unknown ca. {Aborted}"));
     }
 
     [TestCase(ConnectionRole.Peer, 0UL)]
